@@ -108,6 +108,15 @@ def test_an_image_is_published_in_part_where_no_destination_is_its_registry(work
     assert "Nothing is published beside the image registry.acme.example/widget:1.0" in notice.sentences[1]
 
 
+def test_publishing_at_once_does_not_wait_for_another_publishers_destination(
+    workshop: Workshop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    desk, ceremony = workshop.approved()
+    monkeypatch.setattr("coordinator.publication.publisher.time.sleep", lambda _: pytest.fail("it waits"))
+    found = Publisher(desk.status, [Place(name="directory:added")]).publish_now(ceremony)
+    assert {each.state for each in found} == {PublicationState.PENDING, PublicationState.PUBLISHED}
+
+
 def test_without_a_destination_publishing_is_refused(workshop: Workshop) -> None:
     desk, ceremony = workshop.approved()
     with refuses("bundle.nowhere"):
