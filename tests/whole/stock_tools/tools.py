@@ -31,15 +31,25 @@ def needs(*programs: str) -> pytest.MarkDecorator:
 def run(*words: str | Path, folder: Path, **environment: str) -> "subprocess.CompletedProcess[str]":
     """Run a program in a folder, which is its home as well; ours is among the programs."""
     programs = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
-    return subprocess.run(
-        [str(word) for word in words],
-        cwd=folder,
-        capture_output=True,
-        text=True,
-        timeout=60,
-        check=False,
-        env={**os.environ, "HOME": str(folder), "PATH": programs, **environment},
-    )
+    try:
+        return subprocess.run(
+            [str(word) for word in words],
+            cwd=folder,
+            capture_output=True,
+            text=True,
+            timeout=60,
+            check=False,
+            env={**os.environ, "HOME": str(folder), "PATH": programs, **environment},
+        )
+    finally:
+        _forget_gpg(folder / ".gnupg")
+
+
+def _forget_gpg(home: Path) -> None:
+    """Stop the agent that gpg starts unasked, and remove its home, where its sockets may lie."""
+    if home.exists():
+        subprocess.run(["gpgconf", "--homedir", str(home), "--kill", "all"], check=True)
+        shutil.rmtree(home, ignore_errors=True)  # the agent removes its sockets meanwhile
 
 
 def accepts(*words: str | Path, folder: Path, **environment: str) -> None:
