@@ -24,7 +24,7 @@ class GrowingTree:
             for (level, index), node in zip(frontier_nodes(head.size), head.frontier.nodes, strict=True)
         }
 
-    def extend(self, payloads: Sequence[bytes]) -> None:
+    def extend(self, payloads: Sequence[bytes], former_key: PrivateKey | None = None) -> None:
         self.frontier, nodes = self.frontier.extend(leaf_hash(payload) for payload in payloads)
         self.nodes += nodes
         self._hashes.update({(level, index): node for level, index, node in nodes})
@@ -33,7 +33,7 @@ class GrowingTree:
             CheckpointRow(
                 size=checkpoint.size,
                 root=checkpoint.root,
-                note=sign_checkpoint(checkpoint, self._log_key),
+                note=sign_checkpoint(checkpoint, former_key or self._log_key),
             )
         )
 

@@ -163,5 +163,5 @@ def _retire_old_key(arguments: Namespace, settings: Settings) -> None:
     screen = open_screen()
     screen.answer(Mark.DONE, "the policy in force names the new key, and the settings name it alone")
     screen.facts([("  file", str(following.file)), ("  retired", str(former))])
-    screen.item(Mark.WARNING, "the retired key proves nothing under this policy; destroy it with its backups")
+    screen.item(Mark.WARNING, "back the database up now; then destroy the retired key, and older backups")
     screen.next("See that all is well", ["quorumseal", "doctor"])

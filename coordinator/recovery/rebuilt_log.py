@@ -55,6 +55,7 @@ def rebuild_log(
     policies = Policies(storage)
     policies.replace_chain(chain)
     frontier, nodes, checkpoints, unsigned = head.frontier, list[Node](), list[CheckpointRow](), 0
+    adopted = {row.index for row in rows if row.type == EntryType.POLICY}
     for row, log in zip(rows, _logs_after(chain, rows), strict=True):
         frontier, more = frontier.extend([read_leaf_hash(row.payload)])
         nodes += more
@@ -62,6 +63,8 @@ def rebuild_log(
         try:
             note = sign_checkpoint(checkpoint, log_keys.key_at(log, frontier.size))
         except LogKeyError:
+            if frontier.size in adopted:  # without this checkpoint no later bundle would verify
+                raise
             unsigned += 1
         else:
             checkpoints.append(CheckpointRow(checkpoint.size, checkpoint.root, note))
@@ -84,20 +87,16 @@ def rebuild_log(
 
 
 def _logs_after(chain: OrganisationChain, rows: Sequence[EntryRow]) -> list[Log]:
-    """Return the log as the policy in force after each entry has it.
-
-    A policy and the approval before it were written as one batch, under the new policy's key.
-    """
+    """Return the log as the policy in force after each entry has it."""
     new = [
         read_policy_entry(read_entry(row.payload)).policy.log for row in rows if row.type == EntryType.POLICY
     ]
     known = [policy.policy.log for policy in chain.policies]
-    current = known[len(known) - len(new) - 1]
+    current, following = known[len(known) - len(new) - 1], iter(new)
     logs = []
-    for number, row in enumerate(rows):
-        following = rows[number + 1] if number + 1 < len(rows) else None
-        if row.type == EntryType.POLICY or (following and following.type == EntryType.POLICY):
-            current = new[sum(each.type == EntryType.POLICY for each in rows[:number])]
+    for row in rows:
+        if row.type == EntryType.POLICY:
+            current = next(following)
         logs.append(current)
     return logs
 

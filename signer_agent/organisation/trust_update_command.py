@@ -53,8 +53,8 @@ def run_update_trust(arguments: Namespace) -> int:
     """Update a trust file to the newest policy, after verifying every version before it.
 
     The policies come from your agent's coordinator or, without a network, from a newer bundle (--bundle).
-    Afterwards, bundles that end with an older policy are refused, for good: name yours to see them before you
-    confirm.
+    The file then pins that policy's digest. Bundles whose policies do not include it are refused, for good:
+    name yours to see them before you confirm.
     """
     file, chains = _sources(arguments)
     trust = read_trust_file(file)
@@ -66,7 +66,7 @@ def run_update_trust(arguments: Namespace) -> int:
         write_new_file(kept, fork.evidence)
         open_screen().warn(f"both versions are kept in {kept}: give them to your auditor")
         raise
-    at, newest, raised = datetime.now(UTC), signed.policy, trust.raised_to(signed.policy.version)
+    at, newest, raised = datetime.now(UTC), signed.policy, trust.raised_to(signed)
     # a chain was walked from version 1, without a gap
     refused = sorted(str(path) for path, chain in known.items() if len(chain) < newest.version)
     if raised != trust:

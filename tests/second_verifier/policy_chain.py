@@ -50,8 +50,9 @@ def verify_policy_chain(values: Sequence[Any], trust: Any) -> PolicyChain:
         links.append(change)
     for number, change in enumerate(links):
         keys = [(key.from_size, str(key.from_root)) for key in policies[number + 1].log_keys[1:]]
-        verify_log_proof(change, policies[number:], keys)
+        verify_log_proof(change, [policies[number]], keys)
     require(policies[-1].version >= trust.minimum_version, "policy_chain.below_minimum")
+    require(policies[trust.minimum_version - 1].digest == trust.minimum_policy, "policy_chain.broken")
     return PolicyChain(policies=tuple(policies), in_force_from=tuple(held))
 
 

@@ -35,6 +35,7 @@ class Trust:
     organisation: str
     policy: str
     minimum_version: int
+    minimum_policy: str
     status_max_age: int
     status_required: bool
     timestamp_required: bool
@@ -49,13 +50,20 @@ def read_trust(data: bytes) -> Trust:
             "policy": values.digest,
             "minimum_version": integer(1),
         },
-        {"status_max_age_seconds": integer(1), "status_required": truth, "timestamp_required": truth},
+        {
+            "minimum_policy": values.digest,
+            "status_max_age_seconds": integer(1),
+            "status_required": truth,
+            "timestamp_required": truth,
+        },
     )
+    require((found["minimum_version"] > 1) == (found["minimum_policy"] is not None), "trust.format")
     age = found["status_max_age_seconds"]
     return Trust(
         organisation=found["organisation"],
         policy=found["policy"],
         minimum_version=found["minimum_version"],
+        minimum_policy=found["minimum_policy"] or found["policy"],
         status_max_age=(7 * 86400 if age is None else age) * 1000,
         status_required=bool(found["status_required"]),
         timestamp_required=bool(found["timestamp_required"]),

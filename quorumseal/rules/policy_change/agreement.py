@@ -2,7 +2,7 @@
 """Who must agree to a policy change besides the present governance, and who does.
 
 The next governance must agree, which proves that its members exist and can sign. A rule's own quorum must
-agree if the rule would permit more than now: two people who govern cannot lower what four have to approve.
+agree if the rule would permit more than now (the threat model says how those who govern get round that).
 Its members agree by silence after three days: one may be ill, gone, or without the key that is to be
 replaced.
 """

@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Keys rotate and people leave on a real log, and a consumer needs nothing but version 1 to follow it."""
 
+from contextlib import closing
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from pathlib import Path
 
 import pytest
 
 from coordinator.errors import LogKeyError
-from coordinator.log.policies import LogKeys
+from coordinator.log.policies import LogKeys, write_first_policy
+from coordinator.recovery.rebuilt_log import rebuild_log
+from coordinator.storage import Storage
 from coordinator.writer.commands import LogDeclaration, MoveCeremony, OpenCeremony
 from coordinator.writer.intake import Intake
 from quorumseal.proofs.log.merkle import hash_text
@@ -17,6 +21,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import CeremonyError
 from quorumseal.rules.ceremony.ceremony import State
 from quorumseal.rules.ceremony.commands import RecordDecision
+from quorumseal.rules.entries.entries import read_entry
 from quorumseal.rules.policy_change.succession import renew_policy
 from quorumseal.rules.statements.declarations import KeyRevocation, RevocationReason
 from quorumseal.rules.statements.signed import authenticate
@@ -111,11 +116,11 @@ class Story:
         self.workshop.time.pass_by(timedelta(minutes=5))
 
 
-def accepted(bundle: bytes, minimum: int = 1, terms: VerifyOptions | None = None) -> VerifiedRelease:
-    return verify(bundle, replace(TRUST, minimum_version=minimum), ARTIFACTS, options=terms)
+def accepted(bundle: bytes, minimum: Rotating = ONE, terms: VerifyOptions | None = None) -> VerifiedRelease:
+    return verify(bundle, TRUST.raised_to(minimum.policy), ARTIFACTS, options=terms)
 
 
-def judged(bundle: bytes, minimum: int = 1, terms: VerifyOptions | None = None) -> str:
+def judged(bundle: bytes, minimum: Rotating = ONE, terms: VerifyOptions | None = None) -> str:
     return verdict(lambda: accepted(bundle, minimum, terms))
 
 
@@ -144,13 +149,13 @@ def test_a_consumer_of_version_1_follows_three_changes_two_rotations_and_a_depar
     assert verified.seats["engineering"] == ("alice", "bob")
     note = read_bundle(after).parts[0].checkpoint
     assert open_checkpoint(note, ONE.origin, [SECOND_LOG_KEY.public]) == verified.checkpoint
-    assert accepted(after, minimum=4).policy == verified.policy
+    assert accepted(after, minimum=story.acme).policy == verified.policy
 
     forged = forged_by_the_departed()
     chain = read_bundle(after).policies
     with_the_chain = write_bundle(Bundle(policies=chain, parts=read_bundle(forged).parts))
     for bundle in (before, forged, with_the_chain):
-        assert judged(bundle, minimum=4) == "policy_chain.below_minimum"
+        assert judged(bundle, minimum=story.acme) == "policy_chain.below_minimum"
     assert judged(forged) == "accepted", "who never updates a trust file goes by the first people for ever"
 
 
@@ -291,7 +296,23 @@ def test_the_new_log_key_signs_from_the_entry_on_that_brings_it(story: Story) ->
     adopted = [i for i, kind in enumerate(story.desk.types()) if kind == "policy"][1]
     assert story.acme.policy.policy.log.keys[1].from_size < adopted
     for size, name in signers_of(story).items():
-        assert name == ("first" if size < adopted else "second"), size
+        assert name == ("first" if size <= adopted else "second"), size
+
+
+def test_a_log_that_is_rebuilt_across_a_rotation_needs_the_old_key(story: Story, tmp_path: Path) -> None:
+    rotated(story)
+    log, backup = story.desk.storage.log, f"sqlite:///{tmp_path / 'backup.db'}"
+    rows = log.entries(1, log.size())
+    write_first_policy(backup, ONE.log_key, ONE.policy, at=read_entry(log.entries(0, 1)[0].payload).at)
+    with closing(Storage(backup)) as storage:
+        head = storage.log.head()
+        rebuilt = rebuild_log(storage, LogKeys(ONE.log_key, SECOND_LOG_KEY), head, rows, destinations=())
+        assert [*rebuilt.append.checkpoints[-2:]] == [
+            log.checkpoint(log.size() - 1),
+            log.checkpoint(log.size()),
+        ]
+        with pytest.raises(LogKeyError):
+            rebuild_log(storage, LogKeys(SECOND_LOG_KEY), head, rows, destinations=())
 
 
 def test_a_ceremony_that_ends_after_the_log_key_rotated_brings_the_version_that_says_so(story: Story) -> None:

@@ -129,7 +129,7 @@ def test_a_release_under_an_older_policy_is_approved_anew_by_the_people_of_the_n
         policy=TWO.policy, request=TWO.sign_request(reapproval(chain, TWO, number=61, at=NOW))
     )
     after = decided(desk, TWO, again, "zoe", "alice", "carol", "yann")
-    recent = replace(TRUST, minimum_version=2)
+    recent = TRUST.raised_to(TWO.policy)
     with refuses("policy_chain.below_minimum"):
         verify(before, recent, ARTIFACTS)
     verified = verify(after, recent, ARTIFACTS)

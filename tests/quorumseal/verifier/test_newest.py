@@ -6,10 +6,9 @@ import pytest
 from quorumseal.proofs.strict_json.document import read_json
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.refusal import PolicyForkError
-from quorumseal.value import replace
 from quorumseal.verifier.bundle import read_version
 from quorumseal.verifier.policy_chain import newest_policy
-from tests.quorumseal.verifier.test_policy_chain import FIRST, LOG, ONE, OTHER_TWO, SECOND, THIRD
+from tests.quorumseal.verifier.test_policy_chain import FIRST, LOG, ONE, OTHER_TWO, SECOND, THIRD, THREE
 from tests.stage.changing import Change
 from tests.stage.refusing import refuses
 from tests.stage.simulated_log import SimulatedLog
@@ -36,7 +35,7 @@ def test_a_fork_is_refused_with_both_versions_as_evidence() -> None:
 
 
 def test_a_chain_below_the_trust_files_minimum_is_refused() -> None:
-    trust = replace(LOG.trust, minimum_version=3)
+    trust = LOG.trust.raised_to(THREE.policy)
     assert newest_policy([CHAIN[:1], CHAIN], trust).policy.version == 3
     with refuses("policy_chain.below_minimum", match="policy version 2 is too old"):
         newest_policy([CHAIN[:2]], trust)

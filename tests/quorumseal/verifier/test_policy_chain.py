@@ -58,10 +58,17 @@ def test_a_chain_of_three_versions_is_walked_and_survives_its_written_form() -> 
 
 
 def test_a_raised_minimum_refuses_a_chain_that_ends_before_it() -> None:
-    trust = replace(LOG.trust, minimum_version=3)
+    trust = LOG.trust.raised_to(THREE.policy)
     assert verify_newest_policy(LOG.versions, trust).policy.version == 3
     with refuses("policy_chain.below_minimum", match="policy version 2 is too old"):
         verify_newest_policy(LOG.versions[:2], trust)
+
+
+def test_a_raised_minimum_refuses_another_policy_of_that_version() -> None:
+    trust = LOG.trust.raised_to(TWO.policy)
+    assert verify_newest_policy(LOG.versions, trust).policy.version == 3
+    with refuses("policy_chain.broken", match="the trust file pins another"):
+        verify_newest_policy([FIRST, _forked()], trust)
 
 
 def _forked() -> ApprovedPolicy:

@@ -43,6 +43,8 @@ def test_no_field_can_be_left_out(path: Path) -> None:
         (("policy",), None, "json.invalid_field"),
         (("minimum_version",), 0, "json.invalid_field"),
         (("minimum_version",), True, "json.invalid_field"),
+        (("minimum_version",), 2, "trust.format"),
+        (("minimum_policy",), ACME.policy.digest, "trust.format"),
     ],
 )
 def test_a_malformed_trust_file_is_refused_with_its_own_code(path: Path, value: JsonValue, code: str) -> None:
@@ -54,10 +56,11 @@ def test_a_trust_file_has_a_largest_size() -> None:
 
 
 def test_the_minimum_is_only_ever_raised() -> None:
-    raised = TRUST.raised_to(3)
-    assert raised == replace(TRUST, minimum_version=3)
-    assert raised.raised_to(3) == raised
-    assert verdict(lambda: raised.raised_to(2)) == "trust.format"
+    assert TRUST.raised_to(ACME.policy) == TRUST
+    raised = TRUST.raised_to(SECOND.policy)
+    assert raised == replace(TRUST, minimum_version=2, minimum_policy=SECOND.policy.digest)
+    assert read_trust(write_trust(raised)) == raised.raised_to(SECOND.policy) == raised
+    assert verdict(lambda: raised.raised_to(ACME.policy)) == "trust.format"
 
 
 def founded(organisation: Organisation) -> tuple[SignedPolicy, Trust]:
@@ -99,7 +102,7 @@ CHAINS: dict[str, tuple[list[JointEnvelope], Trust, str]] = {
         [ACME.policy.envelope], replace(TRUST, organisation="other.example"), "policy_chain.broken",
     ),
     "a policy below the minimum": (
-        [ACME.policy.envelope], TRUST.raised_to(2), "policy_chain.below_minimum",
+        [ACME.policy.envelope], TRUST.raised_to(SECOND.policy), "policy_chain.below_minimum",
     ),
     "the pinned bytes signed by one founder": ([signed("alice")], TRUST, "policy.governance_short"),
     "the pinned bytes signed by requesters": (

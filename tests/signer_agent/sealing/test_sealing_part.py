@@ -272,7 +272,7 @@ def test_a_quorum_of_today_is_one_whatever_the_policy_was_that_it_began_under(ow
     roles = {**ACME.roles, "engineering": ("alice", "bob", "erin", "gus")}
     owned.adopt(next_version(ACME, roles=roles), "alice", "carol", "bob", "dan")
     owned.ask(bundle)
-    owned.trust = owned.trust.raised_to(2)
+    owned.trust = owned.trust.raised_to(verify_policy_chain(owned.log.versions, owned.trust).newest)
     with refuses("policy_chain.below_minimum"):
         owned.ask(bundle)
 

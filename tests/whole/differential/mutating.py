@@ -440,6 +440,7 @@ def _trust(random: Random, scene: Case, scenes: Sequence[Case]) -> Case:
             value["status_required"] = True
         case 2:
             value["minimum_version"] = random.choice((1, 2, 3, 4))
+            value["minimum_policy"] = value["policy"]
         case 3:
             value["status_max_age_seconds"] = random.choice((1, 3600, 86_400, 604_800))
         case _:
