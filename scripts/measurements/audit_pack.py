@@ -61,8 +61,11 @@ def _export(folder: Path, ceremonies: int) -> str:
         for number in range(1, ceremonies + 1):
             _hold(workshop, desk, number)
             workshop.time.pass_by(_STEP)
+        end = workshop.time.now
+        workshop.time.pass_by(_STEP)
+        _hold(workshop, desk, ceremonies + 1)  # only a later entry shows that the pack has the whole period
         _say(f"a log with {ceremonies:,} ceremonies written", began)
-        _pack(folder, desk, organisation, workshop.time.now)
+        _pack(folder, desk, organisation, end)
     finally:
         workshop.close()
     return organisation.policy.digest

@@ -73,12 +73,6 @@ class OwnServer:
             time.sleep(0.1)
         raise RuntimeError(f"{self._process.poll()}: {(self._folder / 'server.txt').read_text()}")
 
-    def make_database(self, name: str, *, tablespace: str = "pg_default") -> None:
-        """Make a database beside ``postgres``."""
-        with create_engine(make_url(self.url).set(drivername="postgresql+psycopg")).connect() as connection:
-            connection.execution_options(isolation_level="AUTOCOMMIT")
-            connection.execute(text(f"CREATE DATABASE {name} TABLESPACE {tablespace}"))
-
     def stop(self, number: signal.Signals = signal.SIGINT) -> None:
         """Stop it: at once, but in order; with SIGQUIT, as a crash would."""
         if self._process is not None:

@@ -7,41 +7,17 @@ import tempfile
 import time
 from pathlib import Path
 
-from scripts.measurements.speed import (
-    decisions,
-    fanout,
-    growth,
-    history,
-    idling,
-    listing,
-    publication,
-    replaying,
-    standbys,
-    verifying,
-    witnessing,
-)
+from scripts.measurements.speed import decisions, listing, verifying
 from scripts.measurements.speed.figures import Figures
 
-PARTS = {
-    "decisions": decisions.measure,
-    "standbys": standbys.measure,
-    "publication": publication.measure,
-    "fanout": fanout.measure,
-    "history": history.measure,
-    "growth": growth.measure,
-    "listing": listing.measure,
-    "idling": idling.measure,
-    "replaying": replaying.measure,
-    "verifying": verifying.measure,
-    "witnessing": witnessing.measure,
-}
+PARTS = {"decisions": decisions.measure, "listing": listing.measure, "verifying": verifying.measure}
 
 
 def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(description="Measure what users wait for.")
     parser.add_argument("--json", type=Path, metavar="FILE", help="write the figures to FILE")
     parser.add_argument("--only", choices=PARTS, action="append", help="run this part (may be repeated)")
-    parser.add_argument("--deep", action="store_true", help="ten times as much of everything, in ten minutes")
+    parser.add_argument("--deep", action="store_true", help="ten times as much of everything")
     arguments = parser.parse_args(words)
     figures = Figures()
     started = time.monotonic()

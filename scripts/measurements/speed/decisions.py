@@ -59,9 +59,9 @@ async def _alternate(
     decided, called = [], []
     for round_number in range(ROUNDS):
         begin = round_number * per_round
-        called.append(await measure_rate({s: [empty] * per_round for s in prepared}, check))
+        called.append(await _measure_rate({s: [empty] * per_round for s in prepared}, check))
         decided.append(
-            await measure_rate(
+            await _measure_rate(
                 {s: messages[begin : begin + per_round] for s, messages in prepared.items()}, decide
             )
         )
@@ -74,7 +74,7 @@ async def _alternate(
     )
 
 
-async def measure_rate(
+async def _measure_rate(
     messages: Mapping[str, Sequence[object]], methods: Mapping[str, Callable[..., Awaitable[object]]]
 ) -> float:
     """Send every signer's messages over their connection, some at once; return calls per second."""

@@ -2,7 +2,7 @@
 """What was measured, by name, told as it comes."""
 
 from collections.abc import Sequence
-from statistics import median, quantiles
+from statistics import median
 
 
 class Figures:
@@ -20,8 +20,3 @@ class Figures:
 def spread(values: Sequence[float], unit: str) -> str:
     """Return the least, the middle and the most of several rounds."""
     return f"{min(values):.0f} / {median(values):.0f} / {max(values):.0f} {unit}"
-
-
-def percentile(values: Sequence[float], rank: int) -> float:
-    """Return the value that ``rank`` percent do not exceed."""
-    return quantiles(values, n=100, method="inclusive")[rank - 1]

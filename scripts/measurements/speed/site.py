@@ -95,12 +95,6 @@ class Bench:
         """Close every connection."""
         await asyncio.gather(*(channel.close() for channel in self._channels.values()))
 
-    @property
-    def memory_kib(self) -> int:
-        """How much memory the server process holds now."""
-        status = Path(f"/proc/{self.server.process.pid}/status").read_text()
-        return int(next(line.split()[1] for line in status.splitlines() if line.startswith("VmRSS:")))
-
 
 @contextmanager
 def bench(folder: Path, organisation: Organisation, **limits: int) -> Iterator[Bench]:
