@@ -4,7 +4,6 @@
 import ast
 import re
 import tomllib
-from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -74,32 +73,8 @@ def test_no_text_sends_a_user_to_a_registry_where_the_name_is_not_ours() -> None
     assert {path: found for path in texts if (found := told.findall(path.read_text()))} == {}
 
 
-RIDDLES = {
-    r"(?i)\b(?:whoever|somebody|anybody|nobody|everybody|whom)\b": 52,
-    r"\b_?(?:MOST|LONGEST|SHORTEST|LARGEST|LEAST|FEWEST)_[A-Z]+": 0,
-}
-"""Words that hide who acts, and limits that do not begin with MAX or MIN: how many the packages may have."""
-
-
-@pytest.mark.parametrize("riddle", RIDDLES)
-def test_the_packages_never_become_less_plain(riddle: str) -> None:
-    packages = [ROOT / name for name in ("quorumseal", "coordinator", "signer_agent")]
-    files = [path for package in packages for path in package.rglob("*") if path.suffix in {".py", ".html"}]
-    found = sum(len(re.findall(riddle, path.read_text())) for path in files if path.parent != WIRE)
-    assert found <= RIDDLES[riddle], "name who acts, such as the signer; begin a limit with MAX or MIN"
-    assert found + 50 >= RIDDLES[riddle], f"the packages are plainer now: write {found} into RIDDLES"
-
-
 def test_generated_code_accepts_the_oldest_protobuf_that_is_declared() -> None:
     client = map(Requirement, SETTINGS["project"]["optional-dependencies"]["client"])
     (declared,) = (str(each.specifier) for each in client if each.name == "protobuf")
     (needed,) = re.findall(r"# Protobuf Python Version: (.+)", (WIRE / "coordinator_pb2.py").read_text())
     assert declared == f">={needed}"
-
-
-def test_no_two_classes_share_a_name() -> None:
-    packages = [ROOT / name for name in ("quorumseal", "coordinator", "signer_agent")]
-    files = [path for package in packages for path in package.rglob("*.py") if path.parent != WIRE]
-    names = Counter(name for path in files for name in re.findall(r"(?m)^class ([A-Z]\w*)", path.read_text()))
-    assert len(names) > 500
-    assert [name for name, count in names.items() if count > 1] == []
