@@ -197,7 +197,8 @@ def cases(policies: range) -> Iterator[Case]:
         ("bundle", verify, MAX_BUNDLE_BYTES, b"{" + head),
         ("status file", [*verify[:3], f"{EXAMPLES}/widget@1.0.quorumseal.json", *trust, "--status", "{}"],
          MAX_STATUS_BYTES, b'{"payloadType":"x","signatures":['),
-        ("trust file", ["trust", "show", "{}"], MAX_TRUST_BYTES, b'{"format":['),
+        ("trust file", [*verify[:3], f"{EXAMPLES}/widget@1.0.quorumseal.json", "--trust", "{}"],
+         MAX_TRUST_BYTES, b'{"format":['),
         ("offline file", ["offline", "assemble", "{}", *trust], MAX_FILE_BYTES,
          f'{{"format":0,"type":"{REQUEST_TYPE}","policies":['.encode()),
     ):  # fmt: skip
