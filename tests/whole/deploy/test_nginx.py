@@ -6,6 +6,7 @@ import shutil
 import ssl
 import subprocess
 import threading
+import tomllib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -27,7 +28,8 @@ NGINX = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
 PAGE = 'approval_page = "https://approve.acme.example"\n'
 MISSING = "the example for a proxy was not run, for want of nginx"
 pytestmark = pytest.mark.skipif(NGINX is None, reason=MISSING)
-COOKIE = "_oauth2_proxy=audrey"
+COOKIE = "_oauth2_proxy=audrey" + "+group" * 2000
+"""The session of a person in many groups."""
 
 
 class SignIn(BaseHTTPRequestHandler):
@@ -36,6 +38,8 @@ class SignIn(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         known = self.headers.get("Cookie") == COOKIE
         self.send_response((202 if known else 401) if self.path == "/oauth2/auth" else 403)
+        if self.path == "/oauth2/callback":
+            self.send_header("Set-Cookie", COOKIE)
         self.end_headers()
         self.wfile.write(b"" if self.path == "/oauth2/auth" else b"Sign in")
 
@@ -75,6 +79,12 @@ def nginx(folder: Path, changes: dict[str, str]) -> Iterator[None]:
             running.terminate()
 
 
+def test_the_settings_for_oauth2_proxy_fit_the_example_and_admit_one_group() -> None:
+    settings = tomllib.loads(EXAMPLE.with_name("oauth2-proxy.cfg").read_text())
+    assert settings["allowed_groups"] == ["auditors"]
+    assert f"proxy_pass http://{settings['http_address']};" in EXAMPLE.read_text()
+
+
 @pytest.mark.slow
 def test_agents_and_auditors_get_through_as_the_example_says(tmp_path: Path) -> None:
     pages, port = tmp_path / "pages.sock", free_port()
@@ -104,6 +114,7 @@ def test_agents_and_auditors_get_through_as_the_example_says(tmp_path: Path) -> 
             trusted.check_hostname = False
             page, named = f"https://{HOST}:{port}/releases", {"Host": "audit.acme.example"}
             assert "Sign in" in fetch(page, named, tls=trusted).text
+            assert "Sign in" in fetch(f"https://{HOST}:{port}/oauth2/callback", named, tls=trusted).text
             seen = fetch(page, {**named, "Cookie": COOKIE}, tls=trusted)
             assert (seen.status, "Releases" in seen.text) == (200, True)
             asks = {**named, "Origin": "https://approve.acme.example"}
