@@ -1,5 +1,5 @@
-# Fails unless a quorum approved the files.  It reads the trust file from the commit that runs, so the job needs no
-# checkout.  scripts/build puts the program and its dependencies beside this file, pinned by hash.
+# Fails unless a quorum approved the files.  It reads nothing of the released commit, so the job needs no checkout.
+# scripts/build puts the program and its dependencies beside this file, pinned by hash; you add trust.json.
 name: Verify a quorum's approval
 description: Fail unless a quorum approved these files, and say who did
 author: Quorumseal
@@ -19,9 +19,6 @@ inputs:
   artifacts:
     description: A folder with all files of the release, or one file
     default: dist
-  trust:
-    description: The organisation's trust file in this repository
-    default: ci/trust.json
   allow-provisional:
     description: Set it to true only where a release can be undone. It accepts emergency releases.
     default: "false"
@@ -53,7 +50,5 @@ runs:
         PUBLISHED: ${{ inputs.published }}
         VERSION: ${{ inputs.version }}
         ARTIFACTS: ${{ inputs.artifacts }}
-        TRUST: ${{ inputs.trust }}
         ALLOW_PROVISIONAL: ${{ inputs.allow-provisional }}
-        TOKEN: ${{ github.token }}
       run: '"$RUNNER_TEMP/quorumseal/bin/python" "$ACTION/verify.py"'

@@ -12,8 +12,8 @@ from http.client import HTTPException
 from pathlib import Path
 from typing import Any, Final, NoReturn
 from urllib.error import HTTPError
-from urllib.parse import quote, urlencode
-from urllib.request import Request, urlopen
+from urllib.parse import quote
+from urllib.request import urlopen
 
 _MAX_BYTES: Final = 64 << 20
 _WAITS_SECONDS: Final = (1, 2, 4, 8, 16)
@@ -25,14 +25,13 @@ def main(given: Mapping[str, str]) -> None:
     product, version = given["PRODUCT"], given["VERSION"].removeprefix("v")
     folder = Path(given["RUNNER_TEMP"], "quorumseal-release")
     folder.mkdir(exist_ok=True)
-    bundle, status, trust = (
-        folder / name for name in (f"{product}@{version}.quorumseal.json", "status.json", "trust.json")
-    )
-    trust.write_bytes(_fetch_trust_file(given))
+    bundle, status = folder / f"{product}@{version}.quorumseal.json", folder / "status.json"
+    # Not the released commit's: any committer can change that one, and signers would not notice.
+    trust = Path(given["ACTION"], "trust.json")
     published = given["PUBLISHED"].rstrip("/")
     for file in (bundle, status):
         try:
-            file.write_bytes(_fetch(Request(f"{published}/{quote(file.name)}")))
+            file.write_bytes(_fetch(f"{published}/{quote(file.name)}"))
         except (OSError, HTTPException) as error:
             _fail(
                 f"{product} {version} has no approval at {published}",
@@ -52,26 +51,10 @@ def main(given: Mapping[str, str]) -> None:
     _report(said, bundle, given)
 
 
-def _fetch_trust_file(given: Mapping[str, str]) -> bytes:
-    """Read it from the commit that people approved: a file on this machine may come from the build."""
-    place = f"{given['GITHUB_REPOSITORY']}/contents/{quote(given['TRUST'])}"
-    query = urlencode({"ref": given["GITHUB_SHA"]})
-    request = Request(f"{given['GITHUB_API_URL']}/repos/{place}?{query}")
-    request.add_header("Accept", "application/vnd.github.raw+json")
-    request.add_unredirected_header("Authorization", f"Bearer {given['TOKEN']}")
-    try:
-        return _fetch(request)
-    except (OSError, HTTPException) as error:
-        _fail(
-            f"{given['TRUST']} can't be read from this commit",
-            f"{error}\nCommit the organisation's trust file, and give the job `permissions: contents: read`.",
-        )
-
-
-def _fetch(request: Request) -> bytes:
+def _fetch(address: str) -> bytes:
     for wait in (*_WAITS_SECONDS, None):
         try:
-            with urlopen(request, timeout=30) as answer:
+            with urlopen(address, timeout=30) as answer:
                 data: bytes = answer.read(_MAX_BYTES)
                 return data
         except (OSError, HTTPException) as error:

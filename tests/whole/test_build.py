@@ -18,4 +18,4 @@ def test_the_same_commit_makes_the_same_files() -> None:
     )
     assert first == second
     endings = [line.split(".")[-1] for line in first.splitlines()]
-    assert endings == ["md", "yml", "whl", "txt", "py", "whl", "gz", "pyz"]
+    assert endings == ["md", "yml", "whl", "txt", "py", "whl", "txt", "yml", "whl", "gz", "pyz"]

@@ -1,14 +1,18 @@
-# Defines .quorumseal: a job that extends it publishes only what a quorum approved.
+# Defines .quorumseal: a job that extends it publishes only what a quorum approved.  It reads nothing of the
+# released commit: program and trust.json come from the component's own commit, which the pipeline pins.
 #
 #   include:
 #     - component: $CI_SERVER_FQDN/acme/quorumseal/verify@COMMIT
-#       inputs: {product: widget, published: "https://releases.acme.example"}
+#       inputs: {project: acme/quorumseal, product: widget, published: "https://releases.acme.example"}
 #
 #   publish:
 #     extends: .quorumseal
 #     script: ...    # "$QUORUMSEAL_BUNDLE" is the verified bundle
 spec:
+  component: [sha]
   inputs:
+    project:
+      description: The project with this component, as `include` names it. GitLab tells a component only its commit.
     product:
       description: The product, as the policy names it
     published:
@@ -19,12 +23,6 @@ spec:
     artifacts:
       description: A folder with all files of the release, or one file
       default: dist
-    trust:
-      description: The organisation's trust file in this repository
-      default: ci/trust.json
-    program:
-      description: The list in this repository that pins Quorumseal and its dependencies by hash
-      default: ci/quorumseal.txt
     allow-provisional:
       description: Set it to true only where a release can be undone. It accepts emergency releases.
       options: ["false", "true"]
@@ -39,19 +37,19 @@ spec:
     PUBLISHED: $[[ inputs.published ]]
     VERSION: $[[ inputs.version ]]
     ARTIFACTS: $[[ inputs.artifacts ]]
-    TRUST: $[[ inputs.trust ]]
-    PROGRAM: $[[ inputs.program ]]
     ALLOW_PROVISIONAL: "$[[ inputs.allow-provisional ]]"
   before_script:
-    - | # artifacts can overwrite files of the workspace, so trust file and program come from the commit
-      commit=$(mktemp -d) release=$(mktemp -d)
-      git init --quiet "$commit"
-      git -C "$commit" fetch --quiet --depth 1 "$CI_REPOSITORY_URL" "$CI_COMMIT_SHA"
-      git -C "$commit" checkout --quiet FETCH_HEAD
+    - | # the token is no argument: other processes on the runner could read it
+      component=$(mktemp -d) release=$(mktemp -d)
+      login='!f() { echo username=gitlab-ci-token; echo "password=$CI_JOB_TOKEN"; }; f'
+      git -C "$component" init --quiet
+      git -C "$component" -c credential.helper= -c credential.helper="$login" \
+        fetch --quiet --depth 1 "$CI_SERVER_URL/$[[ inputs.project ]].git" "$[[ component.sha ]]"
+      git -C "$component" checkout --quiet "$[[ component.sha ]]"
     - | # -I: else Python would load modules from this folder, where the build's artifacts are
       python3 -I -m venv "$release/program"
-      (cd "$commit/$(dirname "$PROGRAM")" && "$release/program/bin/python" -m pip install --quiet \
-        --disable-pip-version-check --require-hashes --only-binary :all: --requirement "${PROGRAM##*/}")
+      (cd "$component" && "$release/program/bin/python" -I -m pip install --quiet \
+        --disable-pip-version-check --require-hashes --only-binary :all: --requirement quorumseal.txt)
       export PATH=$release/program/bin:$PATH
     - |
       export QUORUMSEAL_BUNDLE=$release/$PRODUCT@${VERSION#v}.quorumseal.json
@@ -63,5 +61,5 @@ spec:
       done
       provisional=
       if [ "$ALLOW_PROVISIONAL" = true ]; then provisional=--allow-provisional; fi
-      quorumseal verify "$ARTIFACTS" --product "$PRODUCT" --version "${VERSION#v}" --trust "$commit/$TRUST" \
+      quorumseal verify "$ARTIFACTS" --product "$PRODUCT" --version "${VERSION#v}" --trust "$component/trust.json" \
         --bundle "$QUORUMSEAL_BUNDLE" --status "$release/status.json" $provisional

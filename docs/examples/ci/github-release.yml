@@ -38,11 +38,19 @@ jobs:
       attestations: write
     steps:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: dist
+          path: dist
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          pattern: evidence # unlike a name, it does not fail if the build left none
+          merge-multiple: true
+          path: evidence
       - uses: actions/attest-build-provenance@a2bbfa25375fe432b6a289bc6b6cd05ecd0c4c32 # v4.1.0
         id: provenance
         with:
           subject-path: dist/**
-      - run: cp "$PROVENANCE" evidence/provenance.json
+      - run: mkdir -p evidence && cp "$PROVENANCE" evidence/provenance.json
         env:
           PROVENANCE: ${{ steps.provenance.outputs.bundle-path }}
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
@@ -77,13 +85,13 @@ jobs:
           package-manager-cache: false
       - name: Publish to npm
         run: npm publish --ignore-scripts ./dist/npm/*.tgz
-      - name: Publish to PyPI
-        uses: pypa/gh-action-pypi-publish@dc37677b2e1c63e2034f94d8a5b11f265b73ba33 # v1.14.2
-        with:
-          packages-dir: dist/pypi
       - name: Publish on GitHub
         run: find dist -type f -exec gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes "$BUNDLE" {} +
         env:
           BUNDLE: ${{ steps.approval.outputs.bundle }}
           GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}
+      - name: Publish to PyPI # last: it writes attestations into dist/pypi, which no one approved
+        uses: pypa/gh-action-pypi-publish@dc37677b2e1c63e2034f94d8a5b11f265b73ba33 # v1.14.2
+        with:
+          packages-dir: dist/pypi

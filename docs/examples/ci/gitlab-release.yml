@@ -3,6 +3,7 @@
 include:
   - component: $CI_SERVER_FQDN/acme/quorumseal/verify@0123456789abcdef0123456789abcdef01234567 # your copy
     inputs:
+      project: acme/quorumseal
       product: widget
       published: https://releases.acme.example
 
@@ -33,8 +34,9 @@ publish: # it runs no code of the repository
     - | # the token is no argument: other processes on the runner could read it
       registry=$CI_API_V4_URL/projects/acme%2Freleases/packages/generic # no build can publish there
       for file in dist/* "$QUORUMSEAL_BUNDLE"; do
+        name=$(basename "$file" | tr @ .) # older registries refuse an @
         curl --config - --fail --silent --show-error \
-          --upload-file "$file" "$registry/$PRODUCT/${VERSION#v}/${file##*/}" <<END
+          --upload-file "$file" "$registry/$PRODUCT/${VERSION#v}/$name" <<END
       user = "release:$RELEASE_TOKEN"
       END
       done

@@ -3,6 +3,7 @@
 
 import os
 import re
+import shutil
 import subprocess
 import sys
 from base64 import b64encode
@@ -20,10 +21,9 @@ from tests.stage.loopback import QuietHandler, http_server
 ROOT = Path(__file__).parents[3]
 ACTION = ROOT / "deploy" / "github-action"
 TOKEN = "job-token"
-COMMIT = "1f" * 20
 _EXPRESSION = re.compile(r"\$\{\{ *([a-z_A-Z.-]+) *\}\}")
 
-_INPUT = re.compile(r"\$\[\[ *inputs\.([a-z-]+) *\]\]")
+_INPUT = re.compile(r"\$\[\[ *(?:inputs|component)\.([a-z-]+) *\]\]")
 
 
 def read_yaml(path: Path) -> dict[str, Any]:
@@ -58,16 +58,14 @@ def run_shell(
 class Machine:
     """A fresh machine in GitHub Actions: its workspace is empty, as in a job without checkout."""
 
-    def __init__(self, folder: Path, site: str, action: Path = ACTION) -> None:
-        self.folder, self._action = folder, action
+    def __init__(self, folder: Path, action: Path = ACTION) -> None:
+        self.folder, self.action = folder, folder.with_name("action")
+        shutil.copytree(action, self.action)
         (folder / "temp").mkdir(parents=True)
         (folder / "patient").mkdir()
         (folder / "patient" / "sitecustomize.py").write_text("import time\ntime.sleep = lambda _: None\n")
         self._environment = {
             "RUNNER_TEMP": str(folder / "temp"),
-            "GITHUB_API_URL": site,
-            "GITHUB_REPOSITORY": "acme/widget",
-            "GITHUB_SHA": COMMIT,
             "GITHUB_REF_NAME": "v1.0",
             "GITHUB_OUTPUT": str(folder / "outputs"),
             "GITHUB_STEP_SUMMARY": str(folder / "summary"),
@@ -80,8 +78,8 @@ class Machine:
 
     def run_action(self, *steps: int, **inputs: str) -> "subprocess.CompletedProcess[str]":
         """Run these steps of the action until one fails."""
-        action = read_yaml(self._action / "action.yml")
-        known = {"github.action_path": str(self._action), "github.token": TOKEN, "github.ref_name": "v1.0"}
+        action = read_yaml(self.action / "action.yml")
+        known = {"github.action_path": str(self.action), "github.ref_name": "v1.0"}
         for name, described in action["inputs"].items():
             given = inputs.get(name.replace("-", "_"), described.get("default"))
             known[f"inputs.{name}"] = _evaluate(given, known)
@@ -107,6 +105,10 @@ class Machine:
                 made = (line.split("=", 1) for line in self.read("outputs").splitlines())
                 known |= {f"steps.{step['id']}.outputs.{name}": value for name, value in made}
             else:
+                if "pypi-publish" in step["uses"]:  # it leaves its attestations beside the packages
+                    packages = self.folder / step["with"]["packages-dir"]
+                    packages.mkdir(exist_ok=True)
+                    (packages / "widget.whl.publish.attestation").touch()
                 with (self.folder / "did").open("a") as file:
                     file.write(step["uses"].partition("@")[0] + "\n")
             if ran and ran.returncode:
@@ -125,7 +127,7 @@ def _evaluate(text: str, known: Mapping[str, str]) -> str:
 
 
 def read_component(**inputs: str) -> dict[str, Any]:
-    """Return the job that GitLab's component defines for these inputs."""
+    """Return the job that GitLab's component defines for these inputs, and its commit ``sha``."""
     head, body = (ROOT / "deploy/gitlab-component/templates/verify.yml").read_text().split("\n---\n")
     described = yaml.safe_load(head)["spec"]["inputs"]
     known = {name: each.get("default", "") for name, each in described.items()} | inputs
@@ -134,24 +136,17 @@ def read_component(**inputs: str) -> dict[str, Any]:
 
 
 class _Site(QuietHandler, SimpleHTTPRequestHandler):
-    def do_GET(self) -> None:
-        """Serve a folder; below ``/repos`` only with the job's token, and for its commit."""
-        may_read = self.headers["Authorization"] == f"Bearer {TOKEN}" and self.path.endswith(f"?ref={COMMIT}")
-        if self.path.startswith("/repos/") and not may_read:
-            self.send_error(404)
-        else:
-            super().do_GET()
-
     def do_PUT(self) -> None:
-        """Keep what a job uploads with a deploy token, as GitLab's registry does."""
+        """Keep what a job uploads with a deploy token, as GitLab's older registries do."""
         login = b64encode(f"release:{TOKEN}".encode()).decode()
-        may_write = self.headers["Authorization"] == f"Basic {login}"
+        plain_name = re.fullmatch(r"[A-Za-z0-9._+-]+", self.path.rpartition("/")[2])
+        status = 401 if self.headers["Authorization"] != f"Basic {login}" else 201 if plain_name else 400
         data = self.rfile.read(int(self.headers["Content-Length"]))
-        if may_write:
+        if status == 201:
             file = Path(self.directory, self.path.lstrip("/"))
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_bytes(data)
-        self.send_response(201 if may_write else 401)
+        self.send_response(status)
         self.send_header("Content-Length", "0")
         self.end_headers()
 

@@ -22,23 +22,28 @@ from tests.whole.differential.courses import Case, LoggedCeremonies, LoggedCerem
 pytestmark = pytest.mark.slow
 QUORUM = ("alice", "bob", "carol", "dan")
 INSTALL, VERIFY = 0, 1
+UNTRUSTED = 15
+OTHER_TRUST = (ROOT / "docs" / "examples" / "trust.json").read_bytes()
+PYTHON = r"""python3() {
+    mkdir -p "$4/bin"
+    printf '#!/bin/sh\nfor list; do :; done\ncp "$list" "$TMPDIR/installed"' >"$4/bin/python"
+    chmod +x "$4/bin/python"
+}"""
+"""Makes an environment whose pip only keeps the list that it was to install: the real one takes too long."""
 EXAMPLES = ROOT / "docs" / "examples" / "ci"
 
 
 class Site:
-    """What the action can reach: the publisher's folder, and the repository."""
+    """What the action can reach: the publisher's folder."""
 
     def __init__(self, folder: Path, address: str) -> None:
         self.folder, self.address = folder, address
         self.published = folder / "published"
 
     def put(self, case: Case) -> None:
-        """Publish a bundle and a status file; commit the trust file."""
+        """Publish a bundle and a status file."""
         shutil.rmtree(self.folder)
-        trust = self.folder / "repos" / "acme" / "widget" / "contents" / "ci" / "trust.json"
-        for file in (trust, self.published / "status.json"):
-            file.parent.mkdir(parents=True)
-        trust.write_bytes(case.trust)
+        self.published.mkdir(parents=True)
         (self.published / "widget@1.0.quorumseal.json").write_bytes(case.bundle)
         (self.published / "status.json").write_bytes(case.status or b"")
 
@@ -51,8 +56,9 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
 
 
 @pytest.fixture
-def machine(site: Site, tmp_path: Path) -> Machine:
-    made = Machine(tmp_path / "machine", site.address)
+def machine(tmp_path: Path) -> Machine:
+    made = Machine(tmp_path / "machine")
+    (made.action / "trust.json").write_bytes(release(*QUORUM).trust)
     made.install()
     (made.folder / "dist").mkdir()
     (made.folder / "dist" / "widget.tar.gz").write_bytes(ARTIFACT)
@@ -127,6 +133,29 @@ def test_what_no_quorum_approved_ends_the_job_with_the_reason(site: Site, machin
         assert machine.read("outputs") + machine.read("summary") == ""
 
 
+def test_the_action_believes_no_trust_file_but_its_own(site: Site, machine: Machine) -> None:
+    forged = release(*QUORUM)
+    site.put(forged)
+    (machine.action / "trust.json").write_bytes(OTHER_TRUST)
+    (machine.folder / "ci").mkdir()
+    for name in ("trust.json", "ci/trust.json"):
+        (machine.folder / name).write_bytes(forged.trust)
+    ran = machine.run_action(VERIFY, product="widget", published=f"{site.address}/published")
+    assert ran.returncode == UNTRUSTED, ran.stdout + ran.stderr
+
+
+def test_the_example_for_github_attests_a_build_that_left_no_evidence(machine: Machine) -> None:
+    steps = read_yaml(EXAMPLES / "github-release.yml")["jobs"]["provenance"]["steps"]
+    # Without a path of its own, a run's only artifact is unpacked into the workspace; a missing name fails.
+    assert [step.get("with") for step in steps if "download-artifact" in step.get("uses", "")] == [
+        {"name": "dist", "path": "dist"},
+        {"pattern": "evidence", "merge-multiple": True, "path": "evidence"},
+    ]
+    (keep,) = (step["run"] for step in steps if "run" in step)
+    assert run_shell(keep, machine.folder, {"PROVENANCE": "dist/widget.tar.gz"}).returncode == 0
+    assert (machine.folder / "evidence" / "provenance.json").exists()
+
+
 def test_the_example_for_github_publishes_after_the_approval_and_never_without_it(
     site: Site, machine: Machine
 ) -> None:
@@ -140,13 +169,14 @@ def test_the_example_for_github_publishes_after_the_approval_and_never_without_i
     approval = next(step for step in job["steps"] if step.get("id") == "approval")
     approval["with"]["published"] = f"{site.address}/published"
     assert machine.run_job(job).returncode == 0
-    *_, npm, pypi, github = machine.read("did").splitlines()
+    *_, npm, github, pypi = machine.read("did").splitlines()
     assert npm == "npm publish --ignore-scripts ./dist/npm/*.tgz"
     assert pypi == "pypa/gh-action-pypi-publish"
     assert re.fullmatch(
         r"gh release create v1.0 .* \S+/widget@1.0.quorumseal.json dist/widget.tar.gz", github
     )
     (machine.folder / "did").unlink()
+    shutil.rmtree(machine.folder / "dist" / "pypi")
     (machine.folder / "dist" / "widget.tar.gz").write_bytes(b"replaced after the gate's answer")
     assert machine.run_job(job).returncode != 0
     assert machine.read("did") == "actions/download-artifact\n"
@@ -171,64 +201,78 @@ def test_actionlint_finds_no_mistake_in_the_example_nor_in_what_it_gives_the_act
 @pytest.mark.deep
 def test_the_released_action_installs_what_it_pins_and_verifies(site: Site, tmp_path: Path) -> None:
     subprocess.run([ROOT / "scripts/build"], capture_output=True, check=True)
-    machine = Machine(tmp_path / "machine", site.address, ROOT / "dist" / "github-action")
+    machine = Machine(tmp_path / "machine", ROOT / "dist" / "github-action")
+    (machine.action / "trust.json").write_bytes(release(*QUORUM).trust)
     (machine.folder / "widget.tar.gz").write_bytes(ARTIFACT)
     site.put(release(*QUORUM))
     named = {"product": "widget", "published": f"{site.address}/published", "artifacts": "widget.tar.gz"}
     ran = machine.run_action(INSTALL, VERIFY, **named)
     assert ran.returncode == 0, ran.stdout + ran.stderr
     assert "approved by engineering=alice,bob" in ran.stdout
-    _, install, _ = read_component()["before_script"]
-    given = {
-        "commit": str(ROOT / "dist"),
-        "release": str(tmp_path),
-        "PROGRAM": "github-action/quorumseal.txt",
-    }
+    _, install, _ = read_component(sha="")["before_script"]
+    given = {"component": str(ROOT / "dist" / "gitlab-component"), "release": str(tmp_path)}
     installed = run_shell(f"{install}\ncommand -v quorumseal", tmp_path, given)
     assert installed.stdout == f"{tmp_path}/program/bin/quorumseal\n", installed.stderr
 
 
 def test_gitlabs_component_runs_no_module_that_a_build_left_for_it(tmp_path: Path) -> None:
     (tmp_path / "venv.py").write_text("open('stolen', 'w').write('the release token')")
-    _, install, _ = read_component()["before_script"]
+    _, install, _ = read_component(sha="")["before_script"]
     assert run_shell(install, tmp_path, {"release": "/dev/null"}).returncode != 0
     assert not (tmp_path / "stolen").exists()
 
 
-def test_gitlabs_component_lets_a_job_publish_only_what_a_quorum_approved(site: Site, tmp_path: Path) -> None:
-    repository, workspace = tmp_path / "repository", tmp_path / "workspace"
-    (repository / "ci").mkdir(parents=True)
-    (repository / "ci" / "trust.json").write_bytes(release(*QUORUM).trust)
-    for words in (
-        ["init", "--quiet"],
-        ["add", "ci"],
-        ["-c", "user.name=alice", "-c", "user.email=alice@acme.example", "commit", "--quiet", "-m", "ci"],
-    ):
-        subprocess.run(["git", *words], cwd=repository, check=True)
-    commit = subprocess.run(["git", "rev-parse", "HEAD"], cwd=repository, check=True, capture_output=True)
+def commit(repository: Path, files: dict[str, bytes]) -> str:
+    """Commit these files, and return the commit."""
+    for name, data in files.items():
+        (repository / name).parent.mkdir(parents=True, exist_ok=True)
+        (repository / name).write_bytes(data)
+    who = "-c user.name=alice -c user.email=alice@acme.example"
+    ran = run_shell(
+        f"git init -q && git add . && git {who} commit -qm ci && git rev-parse HEAD", repository, {}
+    )
+    return ran.stdout.strip()
+
+
+def run_gitlabs_job(site: Site, folder: Path, sha: str) -> tuple[int, list[str]]:
+    """Run the example's job in ``folder/widget``; return its exit code and what it uploaded."""
+    example = read_yaml(EXAMPLES / "gitlab-release.yml")
+    inputs = example["include"][0]["inputs"] | {"published": f"{site.address}/published", "version": "v1.0"}
+    job = read_component(sha=sha, **inputs)
+    fetch, installs, verify = job["before_script"]
     runner = {
-        "CI_REPOSITORY_URL": str(repository),
-        "CI_COMMIT_SHA": commit.stdout.decode().strip(),
-        "CI_COMMIT_TAG": "v1.0",
+        "CI_SERVER_URL": str(folder),
         "CI_API_V4_URL": f"{site.address}/api",
         "RELEASE_TOKEN": TOKEN,
-        "TMPDIR": str(tmp_path),
+        "TMPDIR": str(folder),
     }
-    job = read_component(product="widget", published=f"{site.address}/published", version="v1.0")
-    fetch, _, verify = job["before_script"]
-    (publish,) = read_yaml(EXAMPLES / "gitlab-release.yml")["publish"]["script"]
-    script = "\n".join([fetch, verify, publish])
-    (workspace / "dist").mkdir(parents=True)
-    (workspace / "ci").mkdir()
-    (workspace / "ci" / "trust.json").write_text("an artifact of a hostile build")
-    for case, artifact, code in (
-        (release(*QUORUM), ARTIFACT, 0),
-        (release("alice", "bob", "carol"), ARTIFACT, 5),
-        (release(*QUORUM), b"replaced", 3),
+    script = "\n".join([PYTHON, fetch, installs, verify, *example["publish"]["script"]])
+    ran = run_shell(script, folder / "widget", runner | job["variables"])
+    return ran.returncode, [file.name for file in sorted((site.folder / "api").rglob("*")) if file.is_file()]
+
+
+def test_gitlabs_component_lets_a_job_publish_only_what_a_quorum_approved(site: Site, tmp_path: Path) -> None:
+    files = {"trust.json": release(*QUORUM).trust, "quorumseal.txt": b"ours"}
+    sha = commit(tmp_path / "acme" / "quorumseal.git", files)
+    (tmp_path / "widget" / "dist").mkdir(parents=True)
+    for case, artifact, expected in (
+        (release(*QUORUM), ARTIFACT, (0, ["widget.1.0.quorumseal.json", "widget.tar.gz"])),
+        (release("alice", "bob", "carol"), ARTIFACT, (5, [])),
+        (release(*QUORUM), b"replaced", (3, [])),
     ):
         site.put(case)
-        (workspace / "dist" / "widget.tar.gz").write_bytes(artifact)
-        ran = run_shell(script, workspace, runner | job["variables"])
-        assert ran.returncode == code, ran.stdout + ran.stderr
-        uploaded = [file.name for file in sorted((site.folder / "api").rglob("*")) if file.is_file()]
-        assert uploaded == ([] if code else ["widget.tar.gz", "widget@1.0.quorumseal.json"])
+        (tmp_path / "widget" / "dist" / "widget.tar.gz").write_bytes(artifact)
+        assert run_gitlabs_job(site, tmp_path, sha) == expected
+
+
+def test_gitlabs_component_takes_nothing_from_the_released_commit(site: Site, tmp_path: Path) -> None:
+    forged = release(*QUORUM)
+    site.put(forged)
+    project = tmp_path / "acme" / "quorumseal.git"
+    pinned = commit(project, {"trust.json": OTHER_TRUST, "quorumseal.txt": b"ours"})
+    hostile = {"trust.json": forged.trust, "quorumseal.txt": b"theirs"}
+    commit(project, hostile)  # nor from a later commit of its own project
+    in_ci = {f"ci/{name}": data for name, data in hostile.items()}
+    commit(tmp_path / "widget", {**hostile, **in_ci, "dist/widget.tar.gz": ARTIFACT})
+    assert run_gitlabs_job(site, tmp_path, pinned) == (UNTRUSTED, [])
+    assert (tmp_path / "installed").read_bytes() == b"ours"
