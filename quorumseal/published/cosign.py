@@ -22,7 +22,7 @@ def approval_path(signer: str, bundle: str) -> str:
 
 def cosign_command(base: str, request: Request) -> list[str]:
     """Return the cosign command that checks an approval of a release's first artifact."""
-    key = ["--key", f"{base}.pub", "--private-infrastructure"]
+    key = ["--key", f"{base}.pub", "--insecure-ignore-tlog"]
     for image in images_of(request):
         return ["cosign", "verify", *key, image.pinned]
     said = ["--type", predicate_type(Choice.APPROVAL), "--bundle", f"{base}{BUNDLE_SUFFIX}"]

@@ -76,7 +76,7 @@ def sealed(office: Office) -> Path:
         pytest.param(find_manual_command("minisign"), marks=needs("minisign")),
         pytest.param(find_manual_command("slsa-verifier"), marks=needs("slsa-verifier")),
         pytest.param(
-            "cosign verify-blob --private-infrastructure --key release-key.pub "
+            "cosign verify-blob --insecure-ignore-tlog --key release-key.pub "
             "--bundle widget.tar.gz.sigstore.json widget.tar.gz",
             marks=needs("cosign"),
         ),

@@ -67,7 +67,7 @@ _POD: Final = (
     "printf 'apiVersion: v1\\nkind: Pod\\nmetadata: {name: widget}\\n"
     'spec: {containers: [{name: widget, image: "%s"}]}\' "$PINNED" >pod.yaml'
 )
-_PRIVATE: Final = "--private-infrastructure --key $OWN/release-key.pub"
+_PRIVATE: Final = "--insecure-ignore-tlog --key $OWN/release-key.pub"
 
 REGISTRY: Final = Tool(
     "olareg",

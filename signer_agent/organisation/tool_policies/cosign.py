@@ -72,7 +72,7 @@ trap 'rm -rf "$made"' EXIT
 signers=" " why=""
 
 ask() {{ # cosign, and keep what was signed
-    why=$(cosign "$@" --key "$made/key" --private-infrastructure -- "$what" 2>&1 >"$made/answer") ||
+    why=$(cosign "$@" --key "$made/key" --insecure-ignore-tlog -- "$what" 2>&1 >"$made/answer") ||
         {{ why="cosign says: $why" && return 1; }}
 }}
 

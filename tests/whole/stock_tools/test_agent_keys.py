@@ -33,7 +33,7 @@ def test_a_key_in_an_agent_approves_and_cosign_accepts_it(
         office, bundle = release(tmp_path, {"alice": key})
     assert "With cosign" in capsys.readouterr().out
     base = bundle.with_name("widget@1.0@approvals") / "alice"
-    check = ["cosign", "verify-blob", "--key", f"{base}.pub", "--private-infrastructure"]
+    check = ["cosign", "verify-blob", "--key", f"{base}.pub", "--insecure-ignore-tlog"]
     check += ["--bundle", f"{base}.sigstore.json"]
     accepts(*check, office.artifact, folder=tmp_path)
     refuses(*check, tmp_path / "passphrase", folder=tmp_path, says="do not match")

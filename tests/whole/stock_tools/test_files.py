@@ -118,7 +118,7 @@ by_one_release_key = pytest.mark.parametrize("files", [Scheme.ED25519], indirect
 def test_cosign(files: Files, tmp_path: Path, key: str, bundle: str, kind: str) -> None:
     (tmp_path / "other").write_bytes(b"another file")
     for verb in (["verify-blob"], ["verify-blob-attestation", "--type", kind]):
-        words = ["cosign", *verb, "--private-infrastructure", "--bundle", bundle, "--key"]
+        words = ["cosign", *verb, "--insecure-ignore-tlog", "--bundle", bundle, "--key"]
         accepts(*words, key, FILE, folder=files.folder)
         refuses(*words, "erin.pub", FILE, folder=files.folder, says="signature")
         refuses(*words, key, tmp_path / "other", folder=files.folder, says="in statement")

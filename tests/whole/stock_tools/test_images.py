@@ -70,7 +70,7 @@ def images(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Images]:
 )
 def test_cosign_takes_an_image_by_each_key(images: Images, signer: str, word: str) -> None:
     for verb in (["verify"], ["verify-attestation", "--type", predicate_type(word)]):
-        words = ["cosign", *verb, "--private-infrastructure", "--key"]
+        words = ["cosign", *verb, "--insecure-ignore-tlog", "--key"]
         accepts(*words, f"{signer}.pub", images.image, folder=images.folder)
         (images.folder / "mallory.pub").write_bytes(
             images.releases.organisation.key("mallory").public.to_pem()
@@ -86,7 +86,7 @@ def test_cosign_finds_approvals_in_a_registrys_own_list(tmp_path: Path) -> None:
         small_image().place(registry, "1.0")
         published = releases.release({}, [fetch_image(f"{registry.host}/widget:1.0")])
         Registry(registry.host).publish(published, accepted)
-        words = ["cosign", "verify", "--private-infrastructure", "--key", "alice.pub"]
+        words = ["cosign", "verify", "--insecure-ignore-tlog", "--key", "alice.pub"]
         accepts(*words, f"{registry.host}/widget@{small_image().digest}", folder=tmp_path)
         assert any("/referrers/" in call for call, _ in registry.heard)
 
@@ -97,7 +97,7 @@ def test_cosign_refuses_another_image_with_the_same_approvals(images: Images) ->
     reference = read_reference(images.other)
     for each in images.published.attestations:
         push_attachment(Repository(reference, push=True), reference.digest, BUNDLE, each.bundle)
-    words = ["cosign", "verify", "--private-infrastructure", "--key", "alice.pub"]
+    words = ["cosign", "verify", "--insecure-ignore-tlog", "--key", "alice.pub"]
     refuses(*words, images.other, folder=images.folder, says="digest")
 
 
@@ -123,7 +123,7 @@ def test_an_exported_script_takes_the_image_and_no_file_that_is_pushed_as_one(
     accepts(
         "cosign",
         "verify",
-        "--private-infrastructure",
+        "--insecure-ignore-tlog",
         "--key",
         "alice.pub",
         images.other,
@@ -135,7 +135,7 @@ def test_an_exported_script_takes_the_image_and_no_file_that_is_pushed_as_one(
 @needs("cosign")
 def test_older_tools_find_each_approval_under_a_tag(images: Images) -> None:
     """Kyverno 1.17 and policy-controller read it in the same way, and count the quorum."""
-    words = ["cosign", "verify-attestation", "--new-bundle-format=false", "--private-infrastructure"]
+    words = ["cosign", "verify-attestation", "--new-bundle-format=false", "--insecure-ignore-tlog"]
     words += ["--type", predicate_type("approval"), "--key"]
     for signer in ("alice", "carol"):
         accepts(*words, f"{signer}.pub", images.image, folder=images.folder)
@@ -145,7 +145,7 @@ def test_older_tools_find_each_approval_under_a_tag(images: Images) -> None:
 
 @needs("cosign")
 def test_the_tag_that_older_tools_read(images: Images) -> None:
-    words = ["cosign", "verify", "--new-bundle-format=false", "--private-infrastructure", "--key"]
+    words = ["cosign", "verify", "--new-bundle-format=false", "--insecure-ignore-tlog", "--key"]
     accepts(*words, "seal.pub", images.image, folder=images.folder)
     refuses(*words, "alice.pub", images.image, folder=images.folder, says="signature")
     refuses(*words, "seal.pub", images.other, folder=images.folder, says="no signatures")
@@ -229,8 +229,8 @@ def test_no_tool_accepts_a_release_that_was_withdrawn(images: Images) -> None:
     (images.folder / "registries.yaml").write_text(
         f"docker: {{'{images.host}': {{use-sigstore-attachments: true}}}}\n"
     )
-    cosign = ["cosign", "verify", "--private-infrastructure", "--key"]
-    older = ["cosign", "verify-attestation", "--new-bundle-format=false", "--private-infrastructure"]
+    cosign = ["cosign", "verify", "--insecure-ignore-tlog", "--key"]
+    older = ["cosign", "verify-attestation", "--new-bundle-format=false", "--insecure-ignore-tlog"]
     older += ["--type", predicate_type("approval"), "--key"]
     skopeo: list[str | Path] = ["skopeo", "--policy", "policy.json", "--registries.d", images.folder, "copy"]
     skopeo += ["--src-tls-verify=false", f"docker://{images.host}/team/widget:1.0", "dir:withdrawn"]
