@@ -19,9 +19,7 @@ _FINGERPRINT = re.compile(r"SHA256:[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]")
 _DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
 _HEX = re.compile(r"[0-9a-f]{64}")
 _INSTANT = re.compile(r"(\d{4})-(\d\d)-(\d\d)T(\d\d):(\d\d):(\d\d)\.(\d{3})Z", re.ASCII)
-_DEVICE = re.compile(
-    r"(con|prn|aux|nul|conin\$|conout\$|(com|lpt)[0-9\u00b9\u00b2\u00b3]) *(\..*)?", re.IGNORECASE
-)
+_DEVICE = re.compile(r"(con|prn|aux|nul|(com|lpt)[0-9\u00b9\u00b2\u00b3]) *(\..*)?", re.IGNORECASE)
 _HIDDEN = {"Cc", "Cf", "Cn", "Co", "Cs", "Zl", "Zp", "Zs"}
 _BLANK = [
     (0x34F, 0x34F),
@@ -115,7 +113,7 @@ def artifact(value: Any) -> str:
     require(_is_shown(value) and unicodedata.is_normalized("NFC", value), "value.format", f"{value!r:.80}")
     good = len(value.encode()) <= 512 and all(
         1 <= len(part.encode()) <= 255
-        and not set('"*:<>?\\|`') & set(part)
+        and re.fullmatch(r"[A-Za-z0-9 !()+,.=@^_~\x80-\U0010ffff-]+", part)
         and part[0] not in " .-"
         and part[-1] not in " ."
         and "  " not in part

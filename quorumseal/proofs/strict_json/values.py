@@ -7,6 +7,7 @@ import unicodedata
 from base64 import b64decode, b64encode
 from contextlib import suppress
 from datetime import UTC, date, datetime, time, timedelta
+from string import punctuation
 
 from quorumseal.refusal import ValueFormatError
 from quorumseal.terminal.foreign_text import is_invisible, quoted
@@ -24,9 +25,9 @@ _NAME = re.compile(r"[a-z0-9](?:[a-z0-9._-]{0,62}[a-z0-9])?")
 _ORIGIN = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9._/:~-]{0,126}[A-Za-z0-9])?")
 _VERSION = re.compile(r"[A-Za-z0-9][A-Za-z0-9._+-]{0,63}")
 _CEREMONY_ID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}")
-_WINDOWS_DEVICE = re.compile(r"(?:con|prn|aux|nul|conin\$|conout\$|(?:com|lpt)[0-9¹²³]) *(?:\..*)?")
-_FORBIDDEN_IN_FILE_NAMES = frozenset('"*:<>?\\|`')
-"""Windows forbids these, except the backtick: screens put commands between backticks."""
+_WINDOWS_DEVICE = re.compile(r"(?:con|prn|aux|nul|(?:com|lpt)[0-9¹²³]) *(?:\..*)?")
+_FORBIDDEN_IN_FILE_NAMES = frozenset(punctuation) - frozenset("!()+,-.=@^_~")
+"""Windows forbids some of the others.  By the rest, a shell or rpmsign reads a name as code."""
 _INSTANT_CHARS = len("2026-11-20T14:07:00.000Z")
 _MAX_PATH_BYTES = 512
 MAX_FILE_NAME_BYTES = 255

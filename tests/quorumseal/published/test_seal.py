@@ -88,7 +88,7 @@ NAMED_BY_PEOPLE = (
     "My App Setup 1.2.exe",
     "größe.tar.gz",
     "widget_1.0~rc1_amd64.deb",
-    "sub/Bob's $(id) & co; [x] #1.txt",
+    "sub/notes (final), 1 = ok!.txt",
     "ü" * 127,
     "x" * 255,
 )

