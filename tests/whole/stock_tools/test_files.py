@@ -140,7 +140,7 @@ def test_the_command_that_is_printed_for_cosign_checks_a_file_of_more_than_128_m
     command = cosign_command("alice", chain.ceremony.request.statement)
     done = run(*command, folder=tmp_path)
     assert done.returncode == 0, done.stderr
-    assert "insecure" not in done.stderr
+    assert ("Verified OK" in done.stderr, "deprecated" in done.stderr) == (True, False)
 
 
 @pytest.mark.skipif(
