@@ -3,7 +3,7 @@
 
 import json
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from typing import Final
 
@@ -39,11 +39,10 @@ class ListedJobs:
     def find_held_jobs(
         self,
         guarded: GuardedJob,
-        read_page: Callable[[str], list[Fields]],
+        listed: Sequence[Fields],
         look: Callable[[Fields], HeldJob | None],
     ) -> HeldJobs:
-        """Read the list, page by page; ``look`` returns a listed job if it waits for the gate."""
-        listed = read_pages(read_page)
+        """Return what waits of a list; ``look`` returns a listed job if it waits for the gate."""
         seen, now = self._seen.setdefault(guarded, {}), time.monotonic()
         until = now + _SEEN_SECONDS * count_pages(len(listed))
         states = {str([each.value(name) for name in each.names()]): each for each in listed}
@@ -115,6 +114,7 @@ def call_forge(
 ) -> HttpAnswer:
     """Send JSON, or nothing, and return any answer; without one, the job stays held."""
     headers = {**headers, "User-Agent": "quorumseal-gate"}
+    headers |= {} if body is None else {"Content-Type": "application/json"}
     data = None if body is None else json.dumps(body).encode()
     try:
         return CLIENT.call(method, read_http_address(address), headers, data, max_bytes=max_bytes)

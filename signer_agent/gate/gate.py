@@ -40,7 +40,9 @@ from signer_agent.gate.held_job import (
     HeldError,
     HeldJob,
     HeldJobs,
+    Protection,
     RejectedError,
+    SeenProtection,
 )
 from signer_agent.gate.quorum import QuorumConnection
 from signer_agent.gate.settings import GateSettings
@@ -57,6 +59,13 @@ RECHECK_SECONDS: Final = 15.0
 """After this time the gate verifies all again, even if the coordinator lists nothing new."""
 MAX_PAUSE_SECONDS: Final = 300.0
 """Between two attempts to reach a forge that fails."""
+GUARDED_SECONDS: Final = 3600.0
+"""Between two looks at an environment that holds its jobs for the gate."""
+UNGUARDED_SECONDS: Final = 60.0
+"""Between two looks at any other: its operator is mending it."""
+MAX_DAILY_EVIDENCE_BYTES: Final = 256 << 20
+"""For one person.  The coordinator takes four times as much from the gate, and cannot tell for whom it is."""
+_DAY_SECONDS: Final = 24 * 3600.0
 MAX_NEW_JOBS: Final = 8
 """Fetched or rejected at once: an attacker can let hundreds wait."""
 _TROUBLE_NOTE: Final = "The gate can't ask the quorum now, and tries again. Its operator can read why."
@@ -85,7 +94,7 @@ class GateEvent(StrEnum):
 class GateMessage(Value):
     """A line for the gate's operator."""
 
-    type: GateEvent
+    type: GateEvent | Protection
     at: datetime
     guarded: GuardedJob
     held: HeldJob | None = None
@@ -140,6 +149,10 @@ class Gate:
     _answered: dict[tuple[GuardedJob, str], float] = field(default_factory=dict)
     """Until when the forge may still list a job: a released run can have another one that waits later."""
     _schedules: dict[GuardedJob, _Schedule] = field(default_factory=dict)
+    _protections: dict[GuardedJob, tuple[SeenProtection, float]] = field(default_factory=dict)
+    """What the gate saw last of each environment, and when it looks again."""
+    _evidence: dict[tuple[str, str], tuple[int, float]] = field(default_factory=dict)
+    """By person and digest: the size of what the gate has attached, and until when it counts."""
     _searches: BackgroundCalls = field(default_factory=BackgroundCalls)
     """For held jobs, by guarded job."""
     _calls: BackgroundCalls = field(default_factory=BackgroundCalls)
@@ -165,8 +178,9 @@ class Gate:
         for guarded in self.settings.jobs:
             try:
                 if self._searches.finish(guarded) and time.monotonic() >= self._schedule_of(guarded).due_at:
-                    find = partial(self._forge(guarded).find_held_jobs, guarded)
-                    self._searches.begin(guarded, find, partial(self._take_list, guarded))
+                    _, look_at = self._protections.get(guarded, (None, 0.0))
+                    search = partial(_search, self._forge(guarded), guarded, time.monotonic() >= look_at)
+                    self._searches.begin(guarded, search, partial(self._take_search, guarded))
             except (HeldError, Refusal) as reason:
                 self._put_off(guarded, reason)
         schedules = map(self._schedule_of, self.settings.jobs)
@@ -196,9 +210,24 @@ class Gate:
                 if str(reason) != job.trouble:
                     job.trouble = str(reason)
                     self._report(GateEvent.TROUBLE, job.guarded, job.held, job.trouble)
-                if not job.explained:  # else a trouble that comes and goes would use up the forge's notes
-                    job.explained = _TROUBLE_NOTE
-                    self._tell_people(job, _TROUBLE_NOTE)
+                # Other troubles replace no note: one that comes and goes would use up the forge's notes.
+                note = (
+                    (reason.note if isinstance(reason, HeldError) else "") or job.explained or _TROUBLE_NOTE
+                )
+                if note != job.explained:
+                    job.explained = note
+                    self._tell_people(job, note)
+
+    def _take_search(self, guarded: GuardedJob, result: tuple[HeldJobs, SeenProtection | None]) -> None:
+        """Take over what a forge showed; report each change of the environment's protection."""
+        found, seen = result
+        if seen is not None:
+            before, _ = self._protections.get(guarded, (None, 0.0))
+            pause = GUARDED_SECONDS if seen.protection is Protection.GUARDING else UNGUARDED_SECONDS
+            self._protections[guarded] = seen, time.monotonic() + pause
+            if seen != before:
+                self._report(seen.protection, guarded, text=seen.text)
+        self._take_list(guarded, found)
 
     def _take_list(self, guarded: GuardedJob, found: HeldJobs) -> None:
         """Take over what a forge holds; say so if that is not all of it."""
@@ -262,6 +291,11 @@ class Gate:
 
     def _request(self, job: _WaitingJob, build: _Build, answer: JobAnswer, requester: str) -> JobAnswer:
         """Request a release; if the rules refuse that, tell people at the forge: they can change it."""
+        if not self._count_evidence(requester, build.attached):
+            limit = f"{MAX_DAILY_EVIDENCE_BYTES >> 20} MiB of evidence a day"
+            return JobAnswer(
+                AnswerKind.HOLD, f"{build.release} waits: {requester}'s jobs may attach {limit}."
+            )
         place = f"{self._place(job)}/dist"
         try:
             self.quorum.request(
@@ -271,6 +305,19 @@ class Gate:
             text = f"The quorum can't be asked for {build.release} yet: {reason}."
             return JobAnswer(AnswerKind.HOLD, text)
         return answer
+
+    def _count_evidence(self, person: str, attached: Sequence[AttachedFile]) -> bool:
+        """Count evidence if the person's share has room: their tags must not use up the gate's quota."""
+        now = time.monotonic()
+        counted = {(person, each.evidence.digest): (len(each.data), now + _DAY_SECONDS) for each in attached}
+        counted |= {key: (size, until) for key, (size, until) in self._evidence.items() if until > now}
+        if (
+            sum(size for (whose, _), (size, _) in counted.items() if whose == person)
+            > MAX_DAILY_EVIDENCE_BYTES
+        ):
+            return False
+        self._evidence = counted
+        return True
 
     def _carry_out(self, job: _WaitingJob, answer: JobAnswer) -> None:
         forge, text = self._forge(job.guarded), answer.text
@@ -359,11 +406,20 @@ class Gate:
                 rmtree(folder, ignore_errors=True)
 
     def _report(
-        self, event: GateEvent, guarded: GuardedJob, held: HeldJob | None = None, text: str = ""
+        self, event: GateEvent | Protection, guarded: GuardedJob, held: HeldJob | None = None, text: str = ""
     ) -> None:
         self.report(
             GateMessage(type=event, at=self.quorum.agent.now(), guarded=guarded, held=held, text=text)
         )
+
+
+def _search(forge: Forge, guarded: GuardedJob, is_look_due: bool) -> tuple[HeldJobs, SeenProtection | None]:
+    """Return the held jobs, and the protection if that is due; a look that fails holds up no job."""
+    found = forge.find_held_jobs(guarded)
+    try:
+        return found, forge.fetch_protection(guarded) if is_look_due else None
+    except (HeldError, Refusal) as reason:
+        return found, SeenProtection(Protection.UNSURE, str(reason))
 
 
 def _fetch_build(

@@ -21,7 +21,7 @@ from signer_agent.decision.dialogue import find_person
 from signer_agent.gate.gate import Gate, GateEvent, GateMessage
 from signer_agent.gate.github import GitHub, read_app_key
 from signer_agent.gate.gitlab import GitLab
-from signer_agent.gate.held_job import Forge
+from signer_agent.gate.held_job import Forge, Protection
 from signer_agent.gate.quorum import QuorumConnection
 from signer_agent.gate.settings import GateSettings, read_gate_settings
 from signer_agent.home.agent import Agent
@@ -31,7 +31,10 @@ from signer_agent.log.observation import observe_policy
 
 _MAX_KEY_BYTES: Final = 64 << 10
 _MAX_TEXT_CHARS: Final = 1000
-_MARKS: Final[Mapping[GateEvent, Mark]] = {
+_MARKS: Final[Mapping[GateEvent | Protection, Mark]] = {
+    Protection.GUARDING: Mark.DONE,
+    Protection.UNGUARDED: Mark.FAILED,
+    Protection.UNSURE: Mark.WARNING,
     GateEvent.RELEASED: Mark.DONE,
     GateEvent.BACK: Mark.DONE,
     GateEvent.REJECTED: Mark.FAILED,
@@ -74,7 +77,7 @@ def run_gate(arguments: Namespace) -> int:
     with open_gate(arguments, _print_line if arguments.json else partial(draw_message, screen)) as gate:
         if not arguments.json:
             guarded = ", ".join(sorted({each.repository for each in gate.settings.jobs}))
-            screen.item(Mark.DONE, f"Guarding {guarded} as {gate.quorum.agent.name}")
+            screen.item(Mark.WAITING, f"Looking at {guarded} as {gate.quorum.agent.name}")
         before = signal.signal(signal.SIGTERM, lambda *_: gate.stop())
         try:
             gate.run()
@@ -133,7 +136,14 @@ def draw_message(screen: Screen, told: GateMessage) -> None:
     if told.held:
         job = f"{told.guarded.product} {told.held.tag or told.held.runs.commit} (run {told.held.key})"
     parts: tuple[str | Foreign, ...]
+    where = f"the environment {told.guarded.environment} of {told.guarded.repository}"
     match told.type:
+        case Protection.GUARDING:
+            parts = "Guarding", Foreign(where)
+        case Protection.UNGUARDED:
+            parts = "Nothing guards", Foreign(f"{where}."), text
+        case Protection.UNSURE:
+            parts = "Cannot see whether the gate guards", Foreign(f"{where}."), text
         case GateEvent.HELD:
             parts = Foreign(job), f"is held at {told.guarded.repository}"
         case GateEvent.GONE:

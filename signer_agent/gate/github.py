@@ -32,16 +32,26 @@ from signer_agent.gate.forge_api import (
     find_pause,
     make_answer_error,
     read_answer,
+    read_pages,
     read_redirect,
 )
-from signer_agent.gate.held_job import BuiltFiles, GuardedJob, HeldError, HeldJob, HeldJobs, RejectedError
+from signer_agent.gate.held_job import (
+    BuiltFiles,
+    GuardedJob,
+    HeldError,
+    HeldJob,
+    HeldJobs,
+    Protection,
+    RejectedError,
+    SeenProtection,
+)
 
 API: Final = "https://api.github.com"
 PERMISSIONS: Final = {"actions": "read", "contents": "read", "deployments": "write"}
 MAX_NOTE_CHARS: Final = 1024
 MAX_NOTES: Final = 9
 """GitHub takes ten for a deployment, and does not say whether the answer is one of them."""
-_MAX_WORKFLOW_BYTES: Final = 1 << 20
+_NEWEST_RUNS: Final = 30
 _TOKEN_SECONDS: Final = 50 * 60
 _JWT_SECONDS: Final = 9 * 60
 _CLOCK_SKEW_SECONDS: Final = 60
@@ -76,14 +86,36 @@ class GitHub:
         self._tokens = dict[str, tuple[str, float]]()
         """Of each repository, with the time until which it is used."""
         self._listed = ListedJobs()
+        self._lists = dict[tuple[GuardedJob, str], HttpAnswer]()
+        """The last answer for each page of runs."""
         self._notes = Counter[str]()
 
+    def fetch_protection(self, guarded: GuardedJob) -> SeenProtection:
+        place = f"environments/{quote(guarded.environment, safe='')}/deployment_protection_rules"
+        answer = self._call(guarded, "GET", place, may_fail=(404,))
+        if answer.status == 404:
+            text = "GitHub shows no such environment, and would make one that holds no job. Make it yourself."
+            return SeenProtection(Protection.UNGUARDED, text)
+        said, name = read_answer(answer, "GitHub"), "custom_deployment_protection_rules"
+        rules = said.objects(name) if name in said else []
+        if not any(each.flag("enabled") and each.object("app").integer("id") == self._app for each in rules):
+            text = "Its jobs do not wait for the gate. Turn on the App under Deployment protection rules."
+            return SeenProtection(Protection.UNGUARDED, text)
+        if self._call(guarded, "GET", f"{_workflow(guarded)}/runs?per_page=1", may_fail=(404,)).status == 404:
+            text = f"GitHub knows no workflow {guarded.workflow}. Commit it, or name yours in gate.toml."
+            return SeenProtection(Protection.UNSURE, text)
+        return SeenProtection(Protection.GUARDING)
+
     def find_held_jobs(self, guarded: GuardedJob) -> HeldJobs:
-        file = quote(guarded.workflow.rpartition("/")[2])
-        place = f"actions/workflows/{file}/runs?status=waiting"
+        waiting = read_pages(lambda page: self._list_runs(guarded, f"status=waiting&{page}"))
+        # GitHub's filtered lists have been stale for days, so the list of the newest runs corrects them.
+        newest = {run.integer("id"): run for run in self._list_runs(guarded, f"per_page={_NEWEST_RUNS}")}
+        known = {run.integer("id") for run in waiting}
+        listed = [newest.get(run.integer("id"), run) for run in waiting]
+        listed += [run for number, run in newest.items() if number not in known and _is_waiting(run)]
         return self._listed.find_held_jobs(
             guarded,
-            lambda page: self._read(guarded, f"{place}&{page}").objects("workflow_runs"),
+            listed,
             lambda run: self._describe(guarded, run) if self._waits_for(guarded, run) else None,
         )
 
@@ -129,12 +161,24 @@ class GitHub:
         body |= {"state": state} if state else {}
         self._call(guarded, "POST", f"{_run(held)}/deployment_protection_rule", body=body)
 
+    def _list_runs(self, guarded: GuardedJob, query: str) -> list[Fields]:
+        """Return a page of the workflow's runs; GitHub counts no call that it answers with "not modified"."""
+        before = self._lists.get((guarded, query))
+        place, etag = f"{_workflow(guarded)}/runs?{query}", before.headers.get("etag", "") if before else ""
+        answer = self._call(guarded, "GET", place, etag=etag, may_fail=(304, 404))
+        if answer.status == 404:  # no failure, or the first job would wait: fetch_protection tells of it
+            return []
+        self._lists[guarded, query] = answer = before if before and answer.status == 304 else answer
+        return read_answer(answer, "GitHub").objects("workflow_runs")
+
     def _waits_for(self, guarded: GuardedJob, run: Fields) -> bool:
         """Whether the job that waits wants the guarded environment.
 
         GitHub does not say whether this list has jobs that only an App holds. A run that waits and has an
         empty list is therefore taken for such a one.
         """
+        if not _is_waiting(run):
+            return False
         place = f"actions/runs/{run.integer('id')}/pending_deployments"
         waiting = self._read(guarded, place).objects("items")
         names = {each.object("environment").text("name").casefold() for each in waiting}
@@ -155,7 +199,8 @@ class GitHub:
             commit=commit,
             about_commit=run.value("head_commit"),
             tag=tag,
-            user=run.value("actor"),
+            user=_find_value(run, "triggering_actor")
+            or run.value("actor"),  # they differ if it was run again
             started_at=run.text("run_started_at"),
             workflow=workflow,
         )
@@ -183,7 +228,7 @@ class GitHub:
         answer = self._call(guarded, "GET", place, may_fail=REDIRECTS)
         file = folder.with_suffix(".zip")
         digest = fetch_archive(read_redirect(answer, "GitHub"), {}, file)
-        if artifact.value("digest") not in (None, digest):
+        if _find_value(artifact, "digest") not in (None, digest):  # an Enterprise Server lists none
             raise HeldError("The built files are not those that GitHub lists.")
         try:
             return unpack_archive(file, folder)
@@ -201,6 +246,7 @@ class GitHub:
         *,
         accept: str = _JSON,
         body: object = None,
+        etag: str = "",
         may_fail: Sequence[int] = (),
     ) -> HttpAnswer:
         """Call for a repository by its own token."""
@@ -209,7 +255,7 @@ class GitHub:
         if self._now() >= until:
             token = self._fetch_token(name)
             self._tokens[name] = token, self._now() + _TOKEN_SECONDS
-        answer = self._send(method, f"repos/{name}/{place}", token, accept, body)
+        answer = self._send(method, f"repos/{name}/{place}", token, accept, body, etag=etag)
         if answer.status == 401:  # such as after a change of the App's permissions
             self._tokens.pop(name, None)
         _check_answer(answer, name, may_fail)
@@ -242,13 +288,14 @@ class GitHub:
         return (signed + b"." + urlsafe_b64encode(signature).rstrip(b"=")).decode()
 
     def _send(
-        self, method: str, place: str, token: str, accept: str = _JSON, body: object = None
+        self, method: str, place: str, token: str, accept: str = _JSON, body: object = None, *, etag: str = ""
     ) -> HttpAnswer:
         headers = {
             "Accept": accept,
             "Authorization": f"Bearer {token}",
             "X-GitHub-Api-Version": "2022-11-28",
         }
+        headers |= {"If-None-Match": etag} if etag else {}
         return call_forge("GitHub", method, f"{self._api}/{place}", headers, body)
 
 
@@ -256,6 +303,18 @@ def write_note(text: str) -> str:
     """Return a text as Markdown that shows it as it is: no name in it makes a link or calls a person."""
     escaped = _MARKDOWN.sub(r"\\\1", re.sub(r"(?<!\w)@", "@\u200b", text))
     return escaped if len(escaped) <= MAX_NOTE_CHARS else escaped[: MAX_NOTE_CHARS - 1].rstrip("\\") + "…"
+
+
+def _workflow(guarded: GuardedJob) -> str:
+    return f"actions/workflows/{quote(guarded.workflow.rpartition('/')[2])}"
+
+
+def _is_waiting(run: Fields) -> bool:
+    return run.value("status") == "waiting"
+
+
+def _find_value(fields: Fields, name: str) -> object:
+    return fields.value(name) if name in fields else None
 
 
 def _run(held: HeldJob) -> str:
@@ -267,7 +326,7 @@ def _key_of(run: Fields) -> str:
 
 
 def _version_of(artifacts: Mapping[str, Fields]) -> str:
-    return " ".join(f"{each.integer('id')} {each.value('digest')}" for each in artifacts.values())
+    return " ".join(f"{each.integer('id')} {_find_value(each, 'digest')}" for each in artifacts.values())
 
 
 def _check_answer(answer: HttpAnswer, name: str, may_fail: Sequence[int] = ()) -> None:
@@ -282,6 +341,6 @@ def _check_answer(answer: HttpAnswer, name: str, may_fail: Sequence[int] = ()) -
             "GitHub does not accept the App's key: compare app and key in gate.toml with the App's page, and "
             "this machine's clock."
         )
-    if status in (403, 404) and (needs := headers.get("x-accepted-github-permissions")):
+    if status == 403 and (needs := headers.get("x-accepted-github-permissions")):  # each answer has it
         raise HeldError(f"The GitHub App lacks a permission in {name}: {quoted(needs)}.")
     raise make_answer_error(answer, "GitHub", name)

@@ -28,7 +28,16 @@ from signer_agent.gate.forge_api import (
     read_pages,
     read_redirect,
 )
-from signer_agent.gate.held_job import BuiltFiles, GuardedJob, HeldError, HeldJob, HeldJobs, RejectedError
+from signer_agent.gate.held_job import (
+    BuiltFiles,
+    GuardedJob,
+    HeldError,
+    HeldJob,
+    HeldJobs,
+    Protection,
+    RejectedError,
+    SeenProtection,
+)
 
 ARCHIVE: Final = "dist.zip"
 """What GitLab calls the artifacts of a job with ``artifacts: {name: dist}``."""
@@ -39,6 +48,16 @@ _SOURCES: Final = frozenset({"push", "web", "api"})
 _DEFAULT_WORKFLOW: Final = ".gitlab-ci.yml"
 _UNFINISHED: Final = frozenset({"waiting_for_resource", "preparing", "pending", "running", "canceling"})
 _TOKEN: Final = re.compile("[!-~]+")
+_WHO_MAY_DEPLOY: Final = """query($project: ID!, $environment: String) {
+  project(fullPath: $project) { environment(name: $environment) {
+    protectedEnvironments { nodes { deployAccessLevels { nodes { group { name } user { name } } } } }
+  } }
+}"""
+"""In GraphQL, since the other API tells it to maintainers alone."""
+_REFUSED_NOTE: Final = (
+    "The quorum has approved, and GitLab does not let the gate start the job. Turn off 'Prevent outdated "
+    "deployment jobs', and see that the gate's account may deploy to the environment. The gate tries again."
+)
 
 
 class GitLab:
@@ -47,6 +66,32 @@ class GitLab:
     def __init__(self, token: Path, api: str) -> None:
         self._token, self._api = token, api.rstrip("/")
         self._listed = ListedJobs()
+
+    def fetch_protection(self, guarded: GuardedJob) -> SeenProtection:
+        """Never say "guarding": the gate does not see who is in a group."""
+        asked = {"project": guarded.repository.partition("/")[2], "environment": guarded.environment}
+        address, body = (
+            f"{self._api.removesuffix('/v4')}/graphql",
+            {"query": _WHO_MAY_DEPLOY, "variables": asked},
+        )
+        answer = call_forge("GitLab", "POST", address, self._headers(), body)
+        _check_answer(answer, guarded, ())
+        said = read_answer(answer, "GitLab")
+        if "errors" in said:  # such as an edition without protected environments
+            raise make_answer_error(answer, "GitLab", asked["project"])
+        project = said.object("data").object("project")
+        if project.value("environment") is None:
+            text = "GitLab shows no such environment. Make it under Operate, Environments, and protect it."
+            return SeenProtection(Protection.UNSURE, text)
+        # The project and its groups can each protect it, and a person must pass them all.
+        for each in project.object("environment").object("protectedEnvironments").objects("nodes"):
+            names = [*map(_find_name, each.object("deployAccessLevels").objects("nodes"))]
+            if all(names):
+                allowed = ", ".join(names) or "none"
+                text = f"GitLab lets these deploy: {allowed}. See that this is the gate's account alone."
+                return SeenProtection(Protection.UNSURE, text)
+        text = "Others may start its jobs. Protect it, and allow the gate's group alone to deploy."
+        return SeenProtection(Protection.UNGUARDED, text)
 
     def find_held_jobs(self, guarded: GuardedJob) -> HeldJobs:
         environment = quote(guarded.environment, safe="")
@@ -58,9 +103,8 @@ class GitLab:
             has_job = deployment.value("deployable") is not None
             return self._find_held_job(guarded, deployment.object("deployable")) if has_job else None
 
-        return self._listed.find_held_jobs(
-            guarded, lambda page: self._read(guarded, f"{place}&{page}").objects("items"), look
-        )
+        listed = read_pages(lambda page: self._read(guarded, f"{place}&{page}").objects("items"))
+        return self._listed.find_held_jobs(guarded, listed, look)
 
     def _find_held_job(self, guarded: GuardedJob, job: Fields) -> HeldJob | None:
         """Return a manual job if it waits for the gate."""
@@ -125,7 +169,9 @@ class GitLab:
             self._comment(guarded, held, text)
 
     def release(self, guarded: GuardedJob, held: HeldJob, text: str) -> None:
-        self._call(guarded, "POST", f"jobs/{held.key.partition('/')[0]}/play", {})
+        answer = self._call(guarded, "POST", f"jobs/{held.key.partition('/')[0]}/play", {}, may_fail=(403,))
+        if answer.status == 403:  # GitLab does not say why
+            raise HeldError(_REFUSED_NOTE, note=_REFUSED_NOTE)
         self.explain(guarded, held, f"Released: {text}")
 
     def reject(self, guarded: GuardedJob, held: HeldJob, text: str) -> None:
@@ -151,7 +197,7 @@ class GitLab:
             commit=commit,
             about_commit=build.value("commit"),
             tag=tag,
-            user=run.value("user"),
+            user=build.value("user"),  # not the pipeline's: another person can build again
             started_at=build.text("created_at"),
             workflow=workflow,
         )
@@ -199,12 +245,17 @@ class GitLab:
             token = ""
         if not _TOKEN.fullmatch(token):
             raise HeldError(f"{self._token} has no token of GitLab.")
-        return {"Content-Type": "application/json", "PRIVATE-TOKEN": token}
+        return {"PRIVATE-TOKEN": token}
 
 
 def write_comment(text: str) -> str:
     """Return a text as code: a line that begins with a slash would be a command to GitLab."""
     return f"`{' '.join(text.replace('`', chr(39)).split())}`"
+
+
+def _find_name(allowed: Fields) -> str:
+    """Return the group or account that may deploy; nothing for a role, or a group hidden from the gate."""
+    return next((allowed.object(kind).text("name") for kind in ("group", "user") if allowed.value(kind)), "")
 
 
 def _find_build(jobs: Sequence[Fields]) -> Fields | None:

@@ -3,6 +3,7 @@
 
 from collections.abc import Mapping, Sequence
 from datetime import datetime
+from enum import StrEnum, unique
 from pathlib import Path
 from typing import Protocol
 
@@ -32,7 +33,7 @@ class HeldJob(Value):
     tag: str
     """The tag that was pushed, such as ``v1.0``; empty if something else started the run."""
     account: str
-    """Who started the run, by their name at the forge."""
+    """Who started this attempt of the run, by their name at the forge."""
     title: str
     """The first line that the commit's author wrote about it."""
     started_at: datetime
@@ -49,6 +50,22 @@ class HeldJobs(Value):
     """How many jobs the forge has listed, also those that wait for something else."""
 
 
+@unique
+class Protection(StrEnum):
+    """Whether the jobs of an environment wait for the gate, as far as its forge shows it."""
+
+    GUARDING = "guarding"
+    UNGUARDED = "unguarded"
+    UNSURE = "unsure"
+
+
+class SeenProtection(Value, kw_only=False):
+    """What the gate saw of an environment, with what its operator should do."""
+
+    protection: Protection
+    text: str = ""
+
+
 class BuiltFiles(Value):
     """The files that the run has built, fetched once and kept below one folder."""
 
@@ -63,10 +80,12 @@ class BuiltFiles(Value):
 class HeldError(Exception):
     """The job stays held, and the gate looks again: nothing is proved in either direction."""
 
-    def __init__(self, text: str, *, pause_seconds: float = 0) -> None:
+    def __init__(self, text: str, *, pause_seconds: float = 0, note: str = "") -> None:
         super().__init__(text)
         self.pause_seconds = pause_seconds
         """How long the forge wants to be left alone, if it said so."""
+        self.note = note
+        """What people at the forge must read, whatever they were told before."""
 
 
 class RejectedError(Exception):
@@ -75,6 +94,9 @@ class RejectedError(Exception):
 
 class Forge(Protocol):
     """What the gate asks of GitHub or GitLab, from several threads.  Each call may raise a ``HeldError``."""
+
+    def fetch_protection(self, guarded: GuardedJob) -> SeenProtection:
+        """Return whether the environment holds its jobs for the gate."""
 
     def find_held_jobs(self, guarded: GuardedJob) -> HeldJobs:
         """Return the jobs that wait now, of this repository, workflow and environment alone."""

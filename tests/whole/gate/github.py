@@ -3,7 +3,8 @@
 
 It speaks what GitHub documents, and refuses what GitHub refuses: a login that is not RS256 or lives too long,
 a token without its rights or for another repository, a note that is too long or one too many, and an answer
-to a job that does not wait. Nothing here was compared with GitHub itself.
+to a job that does not wait. ``test_description.py`` holds it against GitHub's description of its API.
+Nothing here was compared with GitHub itself.
 """
 
 import hashlib
@@ -61,6 +62,8 @@ class Run:
     branch: str
     event: str = "push"
     actor: str = "Rita-at-Acme"
+    again_by: str = ""
+    """Who ran it again."""
     message: str = "Fix signing in\n\nIt failed since noon."
     environment: str = ENVIRONMENT
     updated_at: str = "2026-12-24T09:00:00Z"
@@ -82,6 +85,7 @@ class Run:
             "path": WORKFLOW,
             "status": self.status,
             "actor": {"login": self.actor},
+            "triggering_actor": {"login": self.again_by or self.actor},
             "head_commit": {"id": self.commit, "message": self.message},
             "updated_at": self.updated_at,
             "run_started_at": self.started_at.strftime("%Y-%m-%dT%H:%M:%SZ"),
@@ -104,6 +108,14 @@ class GitHubDouble:
     workflow: bytes = b"on: {push: {tags: ['v*']}}\n"
     without_workflow: str = ""
     """A commit that lacks the workflow, such as that of a pull request."""
+    has_workflow: bool = True
+    is_enterprise_server: bool = False
+    rules: dict[str, dict[int, bool]] = field(default_factory=lambda: {ENVIRONMENT: {APP: True}})
+    """Of each environment: its Apps, and whether their rules are enabled."""
+    stale: list[Json] | None = None
+    """What GitHub still lists as waiting, while its filtered lists are behind."""
+    counted: int = 0
+    """The calls that use up the App's rate limit."""
     runs: dict[int, Run] = field(default_factory=dict)
     blobs: dict[int, bytes] = field(default_factory=dict)
     tokens: dict[str, tuple[float, Mapping[str, str]]] = field(default_factory=dict)
@@ -124,9 +136,11 @@ class GitHubDouble:
         """Upload an artifact, in place of one of the same name, as ``overwrite: true`` does."""
         number, packed = len(self.blobs) + 1, pack(files)
         self.blobs[number] = packed
-        digest = "sha256:" + hashlib.sha256(packed).hexdigest()
+        digest = (
+            {} if self.is_enterprise_server else {"digest": f"sha256:{hashlib.sha256(packed).hexdigest()}"}
+        )
         kept = [each for each in run.artifacts if each["name"] != name]
-        run.artifacts = [*kept, {"id": number, "name": name, "digest": digest, "expired": False}]
+        run.artifacts = [*kept, {"id": number, "name": name, "expired": False} | digest]
 
     def start_again(self, run: Run) -> None:
         """Run the failed jobs again: another attempt with the artifacts that are there."""
@@ -154,25 +168,42 @@ class GitHubDouble:
             return _refuse(404 if place.endswith("/installation") else 401)
         if not place.startswith(f"/repos/{REPOSITORY}/"):
             return _refuse(404)
-        return self._answer_repository(
-            method, place.removeprefix(f"/repos/{REPOSITORY}/"), target, said, rights
-        )
-
-    def _answer_repository(
-        self, method: str, place: str, target: str, said: Json, rights: Mapping[str, str]
-    ) -> Reply:
+        place = place.removeprefix(f"/repos/{REPOSITORY}/")
         needs = "contents" if place.startswith(("commits", "contents")) else "actions"
         needs = "deployments" if method == "POST" else needs
-        if needs not in rights:
-            return _refuse(403, {"X-Accepted-GitHub-Permissions": f"{needs}={GRANTED[needs]}"})
+        status, told, given = (
+            self._answer_repository(method, place, target, said) if needs in rights else _refuse(403)
+        )
+        given["X-Accepted-GitHub-Permissions"] = f"{needs}={GRANTED[needs]}"  # whatever the status is
+        if status == 200:
+            given["ETag"] = f'W/"{hashlib.sha256(f"{bearer} {told}".encode()).hexdigest()}"'
+            if headers.get("If-None-Match") == given["ETag"]:
+                return 304, None, given
+        self.counted += 1
+        return status, told, given
+
+    def _list_runs(self, target: str) -> Reply:
+        runs = [run.describe() for run in reversed(self.runs.values())]
+        if "status=waiting" in target:
+            runs = [run for run in runs if run["status"] == "waiting"] if self.stale is None else self.stale
+        return 200, {"total_count": len(runs), "workflow_runs": cut_page(runs, target)}, {}
+
+    def _list_rules(self, environment: str) -> Reply:
+        if environment not in self.rules:
+            return _refuse(404)
+        rules = [{"enabled": is_on, "app": {"id": app}} for app, is_on in self.rules[environment].items()]
+        return 200, {"total_count": len(rules), "custom_deployment_protection_rules": rules}, {}
+
+    def _answer_repository(self, method: str, place: str, target: str, said: Json) -> Reply:
+        if found := re.fullmatch(r"environments/([^/]+)/deployment_protection_rules", place):
+            return self._list_rules(found[1])
         if found := re.fullmatch(r"commits/tags/(.+)", place):
             commit = self.tags.get(found[1])
             return (200, commit.encode(), {}) if commit else _refuse(422)
         if place == f"contents/{WORKFLOW}" and not target.endswith(f"={self.without_workflow}"):
             return 200, self.workflow, {}
-        if place == "actions/workflows/release.yml/runs" and "status=waiting" in target:
-            waiting = [run.describe() for run in reversed(self.runs.values()) if run.status == "waiting"]
-            return 200, {"total_count": len(waiting), "workflow_runs": cut_page(waiting, target)}, {}
+        if place == "actions/workflows/release.yml/runs" and self.has_workflow:
+            return self._list_runs(target)
         if found := re.fullmatch(r"actions/artifacts/(\d+)/zip", place):
             return 302, None, {"Location": f"{self.url}/blobs/{found[1]}"}
         found = re.fullmatch(r"actions/runs/(\d+)(?:/(\w+))?", place)
@@ -232,7 +263,7 @@ class GitHubDouble:
 def cut_page(listed: list[Json], target: str) -> list[Json]:
     """Return the page of a list that an address asks for."""
     asked = parse_qs(urlsplit(target).query)
-    size, page = int(asked["per_page"][0]), int(asked["page"][0])
+    size, page = int(asked["per_page"][0]), int(asked.get("page", ["1"])[0])
     return listed[size * (page - 1) : size * page]
 
 
@@ -240,8 +271,8 @@ def _decode(text: str) -> bytes:
     return urlsafe_b64decode(text + "=" * (-len(text) % 4))
 
 
-def _refuse(status: int, headers: Mapping[str, str] | None = None) -> Reply:
-    return status, {"message": "refused by the double"}, {**(headers or {})}
+def _refuse(status: int) -> Reply:
+    return status, {"message": "refused by the double"}, {}
 
 
 class Double(Protocol):

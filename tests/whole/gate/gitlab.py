@@ -16,6 +16,8 @@ from urllib.parse import parse_qs, quote, unquote, urlsplit
 from tests.whole.gate.github import ENVIRONMENT, REPOSITORY, Json, Reply, Run, cut_page, pack
 
 WORKFLOW, TOKEN = ".gitlab-ci.yml", "glpat-of-the-gate"
+GROUP: Json = {"group": {"name": "gate"}, "user": None}
+ROLE: Json = {"group": None, "user": None}
 _PROJECT = f"/projects/{quote(REPOSITORY, safe='')}"
 
 
@@ -27,6 +29,10 @@ class GitLabDouble:
     config_path: str | None = None
     """Which file GitLab runs, if a maintainer chose another one."""
     source: str = "push"
+    protections: list[list[Json]] | None = field(default_factory=lambda: [[GROUP]])
+    """Whom the project, and each group above it, allows to deploy; None without the environment."""
+    is_outdated: bool = False
+    """Whether a later pipeline has deployed: by default, GitLab then lets no one start an earlier job."""
     outage: Reply | None = None
     tags: dict[str, str] = field(default_factory=dict)
     without_workflow: str = ""
@@ -85,6 +91,8 @@ class GitLabDouble:
             return (400, None, {}) if token else (200, self.blobs[int(found[1])], {})
         if token != TOKEN:
             return 401, {"message": "401 Unauthorized"}, {}
+        if (method, url.path) == ("POST", "/graphql"):
+            return 200, self._tell_protections(json.loads(body)["variables"]), {}
         if url.path == _PROJECT:
             return 200, {"path_with_namespace": REPOSITORY, "ci_config_path": self.config_path}, {}
         place = url.path.removeprefix(f"{_PROJECT}/")
@@ -92,6 +100,12 @@ class GitLabDouble:
         if method == "POST":
             return self._change(place, json.loads(body))
         return self._show(place, asked, target)
+
+    def _tell_protections(self, asked: Json) -> Json:
+        if self.protections is None or asked != {"project": REPOSITORY, "environment": ENVIRONMENT}:
+            return {"data": {"project": {"environment": None}}}
+        nodes = [{"deployAccessLevels": {"nodes": each}} for each in self.protections]
+        return {"data": {"project": {"environment": {"protectedEnvironments": {"nodes": nodes}}}}}
 
     def _show(self, place: str, asked: Mapping[str, str], target: str) -> Reply:
         kind, _, name = place.partition("/")
@@ -126,6 +140,8 @@ class GitLabDouble:
     def _change(self, place: str, said: Json) -> Reply:
         if found := re.fullmatch(r"jobs/(\d+)/play", place):
             run = self.runs[int(found[1]) // 1000]
+            if self.is_outdated:
+                return 403, {"message": "403 Forbidden"}, {}
             if run.status != "waiting":
                 return 400, {"message": "400 Bad request - Unplayable Job"}, {}
             run.status = "running"
@@ -159,6 +175,7 @@ class GitLabDouble:
         build = self.builds.get(run.number, {}).get("id")  # to run it again changes the pipeline
         of_run: Json = {
             "ref": run.branch,
+            "user": {"username": run.again_by or run.actor},
             "commit": {"id": run.commit, "message": run.message},
             "pipeline": {"id": run.number, "sha": run.commit, "updated_at": f"after job {build}"},
         }

@@ -5,6 +5,7 @@ from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from threading import Barrier
+from typing import Any
 
 import pytest
 from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
@@ -14,11 +15,11 @@ from quorumseal.value import replace
 from signer_agent.gate.archive import unpack_archive
 from signer_agent.gate.github import GitHub
 from signer_agent.gate.gitlab import GitLab, write_comment
-from signer_agent.gate.held_job import Forge, GuardedJob, HeldError, HeldJob, RejectedError
+from signer_agent.gate.held_job import Forge, GuardedJob, HeldError, HeldJob, Protection, RejectedError
 from tests.stage.table import for_each_row
 from tests.whole.gate.github import APP, GRANTED, GitHubDouble, make_app_key, served
 from tests.whole.gate.github import WORKFLOW as GITHUB_WORKFLOW
-from tests.whole.gate.gitlab import TOKEN, WORKFLOW, GitLabDouble
+from tests.whole.gate.gitlab import GROUP, ROLE, TOKEN, WORKFLOW, GitLabDouble
 
 FILES = {"widget.tgz": b"widget"}
 GITLAB_JOB = GuardedJob(product="widget", repository="gitlab.com/acme/widget", workflow=WORKFLOW)
@@ -34,6 +35,17 @@ def app_key() -> RSAPrivateKey:
 def github_double(app_key: RSAPrivateKey) -> Iterator[tuple[GitHub, GitHubDouble]]:
     with served(GitHubDouble(app_key.public_key())) as double:
         yield GitHub(APP, app_key, double.url), double
+
+
+@pytest.fixture
+def github_api(app_key: RSAPrivateKey) -> Iterator[GitHubDouble]:
+    with served(GitHubDouble(app_key.public_key())) as made:
+        yield made
+
+
+@pytest.fixture
+def github(github_api: GitHubDouble, app_key: RSAPrivateKey) -> GitHub:
+    return GitHub(APP, app_key, github_api.url)
 
 
 @pytest.fixture
@@ -96,6 +108,94 @@ def test_a_job_at_github_is_released_as_it_was_found(
     github_double: tuple[GitHub, GitHubDouble], tmp_path: Path
 ) -> None:
     check_forge(*github_double, GITHUB_JOB, tmp_path / "held", "Alice-at-Acme")
+
+
+def test_an_enterprise_server_needs_no_digest_to_release_only_unchanged_files(
+    github: GitHub, github_api: GitHubDouble, tmp_path: Path
+) -> None:
+    github_api.is_enterprise_server = True
+    check_forge(github, github_api, GITHUB_JOB, tmp_path / "held", "Alice-at-Acme")
+
+
+@for_each_row(
+    "rules, protection",
+    [
+        ({"release": {APP + 1: True, APP: True}}, Protection.GUARDING),
+        ({"release": {}}, Protection.UNGUARDED),
+        ({"release": {APP: False}}, Protection.UNGUARDED),
+        ({"release": {APP + 1: True}}, Protection.UNGUARDED),
+        ({"relaese": {APP: True}}, Protection.UNGUARDED),
+    ],
+)
+def test_the_gate_guards_at_github_only_by_an_enabled_rule_of_its_own_app(
+    rules: dict[str, dict[int, bool]], protection: Protection, github: GitHub, github_api: GitHubDouble
+) -> None:
+    github_api.rules = rules
+    assert github.fetch_protection(GITHUB_JOB).protection is protection
+
+
+@for_each_row(
+    "protections, protection, says",
+    [
+        ([[GROUP]], Protection.UNSURE, "deploy: gate."),
+        (
+            [[ROLE], [GROUP, ROLE | {"user": {"name": "Mallory"}}]],
+            Protection.UNSURE,
+            "deploy: gate, Mallory.",
+        ),
+        (None, Protection.UNSURE, "no such environment"),
+        ([], Protection.UNGUARDED, "Protect it"),
+        ([[GROUP, ROLE]], Protection.UNGUARDED, "Protect it"),
+    ],
+)
+def test_the_gate_says_who_may_deploy_at_gitlab_and_never_that_it_guards(
+    protections: Any, protection: Protection, says: str, gitlab: GitLab, double: GitLabDouble
+) -> None:
+    double.protections = protections
+    seen = gitlab.fetch_protection(GITLAB_JOB)
+    assert seen.protection is protection
+    assert says in seen.text
+
+
+def test_only_a_refused_call_is_a_missing_permission(github: GitHub, github_api: GitHubDouble) -> None:
+    github_api.push_tag("v1.0", FILES)
+    (held,) = github.find_held_jobs(GITHUB_JOB).jobs
+    github_api.runs.clear()
+    with pytest.raises(HeldError, match="GitHub answers 404"):
+        github.release(GITHUB_JOB, held, "all approved")
+    github_api.tokens = {token: (until, {}) for token, (until, _) in github_api.tokens.items()}
+    with pytest.raises(HeldError, match=r"lacks a permission.*deployments=write"):
+        github.release(GITHUB_JOB, held, "all approved")
+
+
+def test_who_runs_a_job_again_asks_in_their_own_name(
+    github: GitHub, github_api: GitHubDouble, gitlab: GitLab, double: GitLabDouble
+) -> None:
+    for forge, api, job in ((github, github_api, GITHUB_JOB), (gitlab, double, GITLAB_JOB)):
+        api.push_tag("v1.0", FILES, actor="Rita-at-Acme", again_by="Dan-at-Acme")
+        assert [held.account for held in forge.find_held_jobs(job).jobs] == ["Dan-at-Acme"]
+
+
+def test_lists_that_do_not_change_use_up_none_of_githubs_limit(
+    github: GitHub, github_api: GitHubDouble
+) -> None:
+    for tags in ([], ["v1.0"]):
+        for tag in tags:
+            github_api.push_tag(tag, FILES)
+        github.find_held_jobs(GITHUB_JOB)
+        counted = github_api.counted
+        for _ in range(3):
+            assert [held.tag for held in github.find_held_jobs(GITHUB_JOB).jobs] == tags
+        assert github_api.counted == counted
+
+
+def test_a_stale_list_at_github_hides_no_new_job_and_keeps_no_old_one(
+    github: GitHub, github_api: GitHubDouble
+) -> None:
+    old = github_api.push_tag("v1.0", FILES)
+    github_api.stale, old.status = [old.describe()], "completed"
+    github_api.push_tag("v1.1", FILES)
+    assert [held.tag for held in github.find_held_jobs(GITHUB_JOB).jobs] == ["v1.1"]
 
 
 def test_a_job_at_gitlab_is_released_as_it_was_found(

@@ -13,6 +13,7 @@ from datetime import timedelta
 from itertools import count
 from pathlib import Path
 from threading import Thread
+from types import SimpleNamespace
 
 import pytest
 
@@ -20,10 +21,13 @@ from coordinator.errors import UnknownCeremonyError
 from coordinator.grpc_api.use_cases import UseCases
 from quorumseal.cli.main import main
 from quorumseal.refusal import Refusal
+from quorumseal.terminal.screen import open_screen
 from signer_agent.gate import background_calls, forge_api
 from signer_agent.gate import gate as gate_module
 from signer_agent.gate.gate import GateEvent
+from signer_agent.gate.gate_command import draw_message
 from signer_agent.gate.github import GitHub
+from signer_agent.gate.held_job import HeldError, Protection
 from tests.stage.office import Office, coordinator_of, found_office
 from tests.stage.running_agent import eventually
 from tests.stage.table import for_each_row
@@ -118,6 +122,80 @@ def test_a_rejection_ends_this_attempt_and_another_attempt_asks_anew(story: Stor
     story.look(2)
     assert "waits for its quorum" in run.notes[-1]
     assert len(ask(story, version)) == 2
+
+
+def test_the_gate_says_that_it_guards_only_while_it_sees_that(
+    story: Story, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    clock = [time.monotonic()]
+    monkeypatch.setattr(gate_module, "time", SimpleNamespace(monotonic=lambda: clock[0], time=time.time))
+
+    def look_after(minutes: int) -> str:
+        clock[0] += 60 * minutes + 1
+        story.told.clear()
+        story.look(2)
+        capsys.readouterr()
+        for each in story.told:
+            draw_message(open_screen(), each)
+        return " ".join(capsys.readouterr().out.split())
+
+    rules, story.forge.rules = story.forge.rules, {"release": {}}
+    assert "Nothing guards the environment release" in look_after(0)
+    assert not look_after(1), "it is told once"
+    story.forge.rules = rules
+    assert "Guarding the environment release of github.com/acme/widget" in look_after(1)
+    story.forge.rules = {}
+    assert not look_after(59)
+    assert "Nothing guards" in look_after(1)
+
+
+def test_a_look_at_the_environment_that_fails_holds_up_no_job(
+    story: Story, version: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(*_: object) -> None:
+        raise HeldError("GitHub answers 500.")
+
+    monkeypatch.setattr(GitHub, "fetch_protection", fail)
+    assert "waits for its quorum" in story.push(version).notes[-1]
+    assert (story.told[0].type, story.told[0].text) == (Protection.UNSURE, "GitHub answers 500.")
+
+
+def test_a_workflow_that_is_not_committed_yet_is_named_and_delays_no_first_job(
+    story: Story, version: str
+) -> None:
+    story.forge.has_workflow = False
+    story.look(3)
+    (told,) = story.told
+    assert told.type is Protection.UNSURE
+    assert "no workflow .github/workflows/release.yml" in told.text
+    story.forge.has_workflow = True
+    assert "waits for its quorum" in story.push(version).notes[-1]
+
+
+@pytest.mark.parametrize("story", ["gitlab"], indirect=True)
+def test_people_are_told_if_gitlab_refuses_to_start_an_approved_job(story: Story, version: str) -> None:
+    run = story.push(version)
+    story.forge.is_outdated = True
+    story.approve(f"widget@{version}", *QUORUM)
+    story.look()
+    assert "Prevent outdated deployment jobs" in run.notes[-1]
+    story.forge.is_outdated = False
+    for job in story.gate._jobs.values():
+        job.due_at = 0
+    story.look()
+    assert [state for state, _ in run.answers] == ["approved"]
+
+
+def test_one_persons_tags_do_not_use_up_the_evidence_of_all(
+    story: Story, version: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    story.push(version)
+    (job,) = story.folder.glob("held-*/job.json")
+    monkeypatch.setattr(gate_module, "MAX_DAILY_EVIDENCE_BYTES", job.stat().st_size)
+    assert "rita's jobs may attach" in story.push(f"{version}.1", commit="1" * 40).notes[-1]
+    assert not ask(story, f"{version}.1")
+    dans = story.push(f"{version}.2", commit="2" * 40, actor="Dan-at-Acme")
+    assert "without dan and gate, who asked" in dans.notes[-1], "his job got as far as the rules"
 
 
 def test_people_at_the_forge_are_told_why_the_quorum_cannot_be_asked(story: Story, version: str) -> None:
@@ -301,6 +379,6 @@ def test_gate_run_releases_a_job_within_three_seconds_of_the_last_approval(story
         assert gate.stdout is not None
         notices = [json.loads(line)["notice"] for line in gate.stdout]
     assert gate.returncode == 0
-    assert notices[:3] == ["held", "requested", "waits"]
+    assert notices[:4] == ["guarding", "held", "requested", "waits"]
     busy = max(1, os.getloadavg()[0] / (os.cpu_count() or 1))  # other tests use this machine, too
     assert run.answered_at - approved_at < 3 * busy
