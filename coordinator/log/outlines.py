@@ -39,6 +39,7 @@ def ceremony_row(chain: Chain, opened_index: int | None, concluded_index: int | 
         mode=statement.mode,
         state=chain.ceremony.state,
         requester=request.signer,
+        on_behalf_of=statement.on_behalf_of,
         request=request.digest,
         opened_at=statement.opened_at,
         deadline=chain.ceremony.deadline,

@@ -87,20 +87,22 @@ class CeremonyTable(Value, kw_only=False):
             query = query.where(or_(false(), *wanted))
         return self.engines.column(query)
 
-    def counted_by(self, requesters: Collection[str], *, since: datetime) -> dict[str, CountedRequests]:
-        """Count the requests of some requesters that are open, or ended lately without a release."""
+    def counted_by(
+        self, requesters: Collection[str], *, since: datetime
+    ) -> dict[tuple[str, str | None], CountedRequests]:
+        """Count the requests that are open, or ended lately without a release, by requester and for whom."""
         # repeated in both conditions below: otherwise SQLite uses no index
         by_them = ceremonies.c.requester.in_(requesters)
         in_vain = and_(ceremonies.c.ended_at > since, ceremonies.c.state.not_in(RELEASED))
         query = (
-            select(ceremonies.c.requester, func.length(entries.c.payload))
+            select(ceremonies.c.requester, ceremonies.c.on_behalf_of, func.length(entries.c.payload))
             .join(entries, entries.c.index == ceremonies.c.opened_index)
             .where(or_(and_(by_them, OPEN), and_(by_them, in_vain)))
         )
-        found = defaultdict[str, list[int]](list)
-        for requester, size in self.engines.rows(_row, query):
-            found[requester].append(size)
-        return {requester: CountedRequests(len(sizes), sum(sizes)) for requester, sizes in found.items()}
+        found = defaultdict[tuple[str, str | None], list[int]](list)
+        for requester, person, size in self.engines.rows(_row, query):
+            found[requester, person].append(size)
+        return {whose: CountedRequests(len(sizes), sum(sizes)) for whose, sizes in found.items()}
 
     def about_topics(
         self, topics: Collection[CeremonyTopic], requesters: Collection[str] = ()

@@ -179,6 +179,7 @@ class CeremonyRow(Value, kw_only=False):
     mode: str
     state: str
     requester: str
+    on_behalf_of: str | None
     request: str
     opened_at: datetime
     deadline: datetime

@@ -115,7 +115,7 @@ def test_tables_of_another_version_are_not_touched(empty_database: str) -> None:
     with storage.engines.writing() as connection:
         connection.execute(text("UPDATE quorumseal_schema SET version = 9"))
     storage.close()
-    with refuses("coordinator.schema", match="of version 9, and this program's of 4"):
+    with refuses("coordinator.schema", match="of version 9, and this program's of 5"):
         Storage(empty_database)
 
 

@@ -13,6 +13,7 @@ from coordinator.writer.intake import Intake
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.ceremony.ceremony import State
 from quorumseal.rules.statements.statements import Subject
+from quorumseal.value import replace
 from tests.stage.burning import DAY, absence, delegation
 from tests.stage.losing import LOSING, suspends
 from tests.stage.organisation import Organisation
@@ -59,6 +60,22 @@ def test_one_requester_cannot_fill_every_inbox(workshop: Workshop) -> None:
     for signer in ("alice", "erin", "carol", "rita"):
         desk.written(workshop.decide(signer, first))
     assert isinstance(desk.written(start(workshop, 4)), NewEntry), "a release makes room"
+
+
+@pytest.mark.databases
+@pytest.mark.parametrize("organisation", [replace(LOSING, machines=frozenset({"mallory"}))], ids=["machine"])
+def test_one_person_cannot_use_up_what_a_machine_may_request_for_others(workshop: Workshop) -> None:
+    def start_for(person: str, number: int) -> OpenCeremony:
+        asked = workshop.organisation.request(
+            number=number, version=f"1.{number}", on_behalf_of=person, at=workshop.time.now
+        )
+        return workshop.start(asked)
+
+    desk = workshop.desk(limits=Limits(requests_per_requester=1))
+    desk.written(start_for("rita", 1))
+    with refuses("request.too_many", match="mallory for rita has 1 requests"):
+        desk.written(start_for("rita", 2))
+    assert isinstance(desk.written(start_for("dan", 3)), NewEntry)
 
 
 def test_few_large_requests_count_like_many_small_ones(workshop: Workshop) -> None:
