@@ -163,6 +163,17 @@ def test_a_folder_is_all_its_files(tmp_path: Path, capsys: pytest.CaptureFixture
     assert "one.more" in capsys.readouterr().err
 
 
+def test_a_folder_that_lacks_an_approved_file_is_refused(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    published = publish(tmp_path, {f"dist/{n}.bin": bytes([n]) for n in range(2)})
+    (tmp_path / "dist/1.bin").unlink()
+    for more in ([], ["--renamed"]):
+        assert main(["verify", str(tmp_path / "dist"), *published.verifying, *more]) == 3
+        assert "1.bin belongs to widget 1.0, and is not there" in flat(capsys.readouterr().err)
+    assert main(["verify", str(tmp_path / "dist/0.bin"), *published.verifying]) == 0
+
+
 def test_an_old_release_under_the_names_of_the_new_one_is_refused(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -256,8 +267,9 @@ def test_files_that_share_a_last_name_do_not_pass_as_each_other(
     install, words = tmp_path / "install/run.sh", [*published.verifying, "--version", "1.0"]
     for data, code in ((b"install", 0), (b"purge", 3), (b"run", 3)):
         install.write_bytes(data)
-        for given in (install, install.parent):
-            assert main(["verify", str(given), *words]) == code, (given, data)
+        assert main(["verify", str(install), *words]) == code, data
+        assert main(["verify", str(install.parent), *words]) == 3
+        assert ("[artifact.other_bytes]" if code else "[artifact.left_out]") in capsys.readouterr().err
     published = publish(tmp_path, {"install/run.sh": b"install", "purge/run.sh": b"purge"})
     monkeypatch.chdir(install.parent)
     capsys.readouterr()
