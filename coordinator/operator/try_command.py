@@ -3,6 +3,7 @@
 
 import json
 import os
+import pty
 import re
 import secrets
 import shlex
@@ -15,7 +16,7 @@ import tempfile
 import time
 from argparse import ArgumentParser, Namespace
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
@@ -34,6 +35,7 @@ _ROLES: Final = {"engineering": ["alice"], "security": ["carol"], "release": ["d
 _DECIDE: Final = ("engineering", "security", "release")
 _EXAMPLE: Final = "hello.txt"
 _QUORUMSEAL: Final = str(Path(sys.executable).with_name("quorumseal"))
+_ANSWER_MARKS: Final = ("✓", "✗", "!", "?")
 _MAX_WAIT_SECONDS: Final = 60.0
 
 
@@ -159,9 +161,8 @@ class _Exercise:
         asked = ["start", self._product, self._version, *files, *self._image]
         self._run_as("rita", "asks for a release", *asked, asks=False)
         given = [word for file in files for word in ("--artifacts", file)]
-        yes = ["--yes"] if self._arguments.yes else []
         for role in _DECIDE:
-            self._run_as(_ROLES[role][0], f"decides for {role}", "approve", release, *given, *yes)
+            self._run_as(_ROLES[role][0], f"decides for {role}", "approve", release, *given)
         bundle = self._acme / "published" / bundle_name(self._product, self._version)
         _wait_until(bundle.exists, "the bundle was not published")
         return bundle
@@ -176,30 +177,28 @@ class _Exercise:
         return {"alice": keys[0]} if answer.strip().lower() in ("y", "yes") else {}
 
     def _run_as(self, person: str, what: str, *words: str, asks: bool = True) -> None:
-        """Run a command as one person. With --yes only its answer is shown.
+        """Run a command as one person. With --yes only its answer and its verdict are shown.
 
         ``asks`` is off for the request: it would ask where the others find the files, which are here.
         """
         screen = open_screen()
         for line in ("", f"{person} {what}", f"  $ {shell_text(['quorumseal', *words])}"):
             screen.talk(line)
-        while True:
-            done = subprocess.run(  # noqa: S603 - our own program
-                [_QUORUMSEAL, *words],
-                env=self._environment(person),
-                stdin=None if asks and not self._arguments.yes else subprocess.DEVNULL,
-                stdout=subprocess.PIPE if self._arguments.yes else None,
-                text=True,
-                check=False,
-            )
-            if not done.returncode:
-                break
-            if self._arguments.yes or not asks:
-                raise FileError("usage.not_confirmed", f"{person} did not go on, so nothing is released")
+        command, environment = [_QUORUMSEAL, *words], self._environment(person)
+        stopped = FileError("usage.not_confirmed", f"{person} did not go on, so nothing is released")
+        if self._arguments.yes:
+            code, lines = _play(command, environment, asks=asks)
+            for line in lines:
+                if code or line.startswith(_ANSWER_MARKS):
+                    screen.talk(f"  {line}")
+            if code:
+                raise stopped
+            return
+        typed = None if asks else subprocess.DEVNULL
+        while subprocess.run(command, env=environment, stdin=typed, check=False).returncode:  # noqa: S603 - ours
+            if not asks:
+                raise stopped
             input(f"{person} did not go on. Press Enter to play {person} once more, or Ctrl-C to end: ")
-        for line in (done.stdout or "").splitlines():
-            if line.startswith(("✓", "OK")):
-                screen.talk(f"  {line}")
 
     def _environment(self, person: str) -> dict[str, str]:
         """Return an environment in which the printed commands work, for one person."""
@@ -273,6 +272,29 @@ class _Exercise:
             "With Quorumseal, which checks the whole quorum, and refuses an exercise unless you allow it",
             ["quorumseal", "verify", *released, *where, "--allow-drill"],
         )
+
+
+def _play(command: Sequence[str], environment: Mapping[str, str], *, asks: bool) -> tuple[int, list[str]]:
+    """Run a command at a terminal of its own, and type yes: ``approve --yes`` would stop at a warning."""
+    ours, theirs = pty.openpty()
+    shown = b""
+    with subprocess.Popen(  # noqa: S603 - our own program
+        command,
+        env={**environment, "NO_COLOR": "1", "COLUMNS": "200"},
+        stdin=theirs if asks else subprocess.DEVNULL,
+        stdout=theirs,
+        stderr=theirs,
+    ) as process:
+        os.close(theirs)
+        with (
+            os.fdopen(ours, "r+b", buffering=0) as terminal,
+            suppress(OSError),
+        ):  # Linux ends it with an error
+            while piece := terminal.read(1 << 16):
+                shown += piece
+                if shown.endswith(b"Type yes to sign: "):
+                    terminal.write(b"yes\n")
+    return process.returncode, shown.decode(errors="replace").splitlines()
 
 
 def _product(file: str) -> str:

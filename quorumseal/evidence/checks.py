@@ -40,7 +40,9 @@ class CheckResult(Value):
 
     @property
     def mark(self) -> Mark:
-        return Mark.DONE if self.outcome is CheckOutcome.PASS else Mark.FAILED
+        """✓ only for what a signature proves."""
+        passed = Mark.RECORD if self.word_of else Mark.DONE
+        return passed if self.outcome is CheckOutcome.PASS else Mark.FAILED
 
 
 def find_outcomes(

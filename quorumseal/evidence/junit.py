@@ -10,7 +10,9 @@ from quorumseal.terminal.amounts import count_text
 
 _MAX_DEPTH: Final = 50
 _ROOTS: Final = ("testsuites", "testsuite")
-_NOT_RUN: Final = ("notrun", "skipped", "disabled")
+_NOT_RUN: Final = ("notrun", "skipped", "disabled", "pending", "untested", "ignored")
+_PASSED: Final = ("", "run", "pass", "passed", "success", "ok")
+"""Any other status is a failure: tools have many words for one."""
 
 
 class _OtherFormError(Exception):
@@ -59,7 +61,9 @@ class _Tests:
                 self.count += 1
                 names = (attributes.get("classname", ""), attributes.get("name", ""))
                 self._name = ".".join(filter(None, names)) or "a test without a name"
-                self._in_test, self._is_skipped = True, attributes.get("status") in _NOT_RUN
+                status = attributes.get("status", "").lower()
+                self._in_test, self._is_skipped = True, status in _NOT_RUN or not any(names)
+                self._is_failed = status not in (*_PASSED, *_NOT_RUN)
             case "failure" | "error" if self._in_test:
                 self._is_failed = True
             case "failure" | "error":

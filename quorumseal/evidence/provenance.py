@@ -7,7 +7,8 @@ optional, and loaded at the first attestation.
 """
 
 import json
-from collections.abc import Collection, Mapping
+import re
+from collections.abc import Collection, Mapping, Sequence
 from functools import cache
 from importlib.resources import as_file, files
 from typing import TYPE_CHECKING, Final
@@ -80,6 +81,32 @@ def verify_provenance(data: bytes, digests: Collection[str], source: str) -> tup
         refusals.sort(key=lambda refusal: isinstance(refusal, FileError))
         raise next(iter(refusals), _unreadable("it has no provenance"))
     return tuple(builds)
+
+
+def select_builds(
+    builds: Sequence[VerifiedProvenance], version: str, commits: Collection[str] = ()
+) -> tuple[VerifiedProvenance, ...]:
+    """Return the builds of this version, and of the ``commits`` of the jobs that publish it: at least one.
+
+    An old release keeps its true provenance, with every hole found since.  A branch names no version.
+    """
+    tag = re.compile(rf"refs/tags/(?:.*[-_/@])?v?{re.escape(version.removeprefix('v'))}")
+    named = [each for each in builds if tag.fullmatch(each.ref) or not each.ref.startswith("refs/tags/")]
+    if not named:
+        raise VerificationError(
+            "provenance.ref",
+            f"it was built from {describe_ref(builds[0].ref)}, and this is version {as_word(version)}",
+            hint="ask for a build of this version's own tag",
+        )
+    same = tuple(each for each in named if {each.commit}.issuperset(commits))
+    if not same:
+        other = min(set(commits) - {named[0].commit})
+        raise VerificationError(
+            "provenance.ref",
+            f"it was built from commit {named[0].commit[:8]}, and the job that publishes it runs {other[:8]}",
+            hint="ask for a build of the job's own commit",
+        )
+    return same
 
 
 def _unreadable(why: str) -> FileError:

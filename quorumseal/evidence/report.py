@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What one file of evidence says, in the few facts that a person needs."""
 
+from collections.abc import Iterable
 from datetime import datetime
 from enum import StrEnum, unique
 from typing import Final
@@ -87,3 +88,8 @@ class EvidenceFile(Value):
     """Why there is no report."""
     is_missing: bool = False
     """Whether the coordinator did not send it; it may do so later."""
+
+
+def list_jobs(evidence: Iterable[EvidenceFile]) -> list[PipelineJob]:
+    reports = (report for each in evidence if each.report for report in (each.report, *each.report.others))
+    return [report.job for report in reports if report.job]

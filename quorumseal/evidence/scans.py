@@ -8,7 +8,7 @@ from datetime import datetime
 from typing import Final, TypeAlias
 
 from quorumseal.evidence.document import JsonPart, find_digest
-from quorumseal.evidence.report import EvidenceReport, Topic, Vulnerability
+from quorumseal.evidence.report import OTHER_DIGEST, EvidenceReport, Topic, Vulnerability
 from quorumseal.terminal.amounts import count_text
 from quorumseal.terminal.foreign_text import quoted
 from quorumseal.value import replace
@@ -22,6 +22,8 @@ SEVERITIES: Final = (*_SEVERE, "medium", "low", "negligible", "info", "none", "u
 _MIN_SEVERE_SCORE: Final = 7
 _MENDED: Final = ", mended in a newer version"
 _IGNORED: Final = ", which the scan was told to ignore"
+_SOME_IMAGE: Final = frozenset({OTHER_DIGEST})
+"""What the scan of an image without a digest is about: it may be any."""
 _PLATFORM: Final = re.compile("[a-z0-9]{1,12}/[a-z0-9]{1,12}")
 
 
@@ -71,7 +73,7 @@ def _add_image(report: EvidenceReport, target: JsonPart) -> EvidenceReport:
     platform = f"{target.text('os')}/{target.text('architecture')}"
     is_one_of_several = about != manifest and _PLATFORM.fullmatch(platform)
     text = f"{report.text} for {platform}" if is_one_of_several else report.text
-    return replace(report, about=about, text=text)
+    return replace(report, about=about or _SOME_IMAGE, text=text)
 
 
 def _read_match(match: JsonPart) -> Rated:
@@ -110,6 +112,8 @@ def read_trivy(document: JsonPart) -> EvidenceReport:
             severity, each = _read_trivy_finding(modified.part("Finding"), result.text("Target"))
             found.append((severity, replace(each, text=each.text + _IGNORED)))
     about = frozenset[str]().union(*map(find_digest, metadata.texts("RepoDigests")))
+    if not about and document.text("ArtifactType") == "container_image":
+        about = _SOME_IMAGE
     report = report_vulnerabilities(found, about=about, made_at=next(filter(None, databases), None))
     return replace(report, count=report.count + packages, text=report.text + _name_platform(metadata))
 

@@ -23,6 +23,8 @@ class Mark(Enum):
     FAILED = ("✗", "31")
     WARNING = ("!", "33")
     WAITING = ("○", "36")
+    UNKNOWN = ("?", "36")
+    """Not looked into, or not proved."""
     RECORD = ("·", "2")
     """For the record: nothing to do, nothing to ask."""
 

@@ -12,6 +12,7 @@ from argparse import Namespace
 from collections.abc import Collection, Sequence
 from pathlib import Path
 
+from quorumseal.artifacts.contents.changes_screen import draw_changes
 from quorumseal.artifacts.finder import Sources
 from quorumseal.cli.inputs import confirm
 from quorumseal.refusal import FileError, Refusal
@@ -39,9 +40,10 @@ from signer_agent.log.fork import require_unblocked
 from signer_agent.review.examination import examine_release
 from signer_agent.review.obstacles import review_ceremony
 from signer_agent.review.review import Involvement, Review
-from signer_agent.review.verdict import find_verdict
+from signer_agent.review.verdict import find_verdict, require_no_warning
 from signer_agent.screens.artifacts_screen import draw_artifacts
 from signer_agent.screens.ceremony_screen import draw_ticket
+from signer_agent.screens.findings_screen import draw_verdict
 from signer_agent.screens.review_screen import (
     DECISION_VERBS,
     draw_evidence,
@@ -80,7 +82,7 @@ def approve_in_bulk(agent: Agent, person: Person, sources: Sources, arguments: N
             hint="leave out --re-approvals, and name the release that you mean",
         )
     require_unblocked(agent.home)
-    rows = review_reapprovals(agent, sources, checked=arguments.checked)
+    rows = review_reapprovals(agent, sources, checked=arguments.checked, is_confirmed=person.is_confirmed)
     asked = [row for row in rows if row.refusal is None]
     if not arguments.json:
         screen = open_screen()
@@ -105,17 +107,21 @@ def approve_in_bulk(agent: Agent, person: Person, sources: Sources, arguments: N
     return 0 if done == len(rows) else Outcome.PENDING
 
 
-def review_reapprovals(agent: Agent, sources: Sources, *, checked: Collection[str] = ()) -> tuple[Row, ...]:
+def review_reapprovals(
+    agent: Agent, sources: Sources, *, checked: Collection[str] = (), is_confirmed: bool = False
+) -> tuple[Row, ...]:
     """Return the re-approvals that wait for this signer, sorted, with their drafts."""
     found = [
-        _row(agent, review, sources, checked)
+        _row(agent, review, sources, checked, is_confirmed=is_confirmed)
         for review in open_inbox(agent).reviews
         if review.request.statement.kind is Kind.RE_APPROVAL and review.involvement in _LISTED_INVOLVEMENTS
     ]
     return tuple(sorted(found, key=lambda row: row.name))
 
 
-def _row(agent: Agent, waiting: Review, sources: Sources, checked: Collection[str]) -> Row:
+def _row(
+    agent: Agent, waiting: Review, sources: Sources, checked: Collection[str], *, is_confirmed: bool
+) -> Row:
     request = waiting.request.statement
     own = _find_release_sources(sources, f"{request.product}@{request.version}")
     review = review_ceremony(agent, request.ceremony, policy=waiting.observation.newest, sources=own)
@@ -125,6 +131,8 @@ def _row(agent: Agent, waiting: Review, sources: Sources, checked: Collection[st
         if review.pending is None:
             draft = draft_decision(review, Choice.APPROVAL, checked=checked, unchecked=True)
         _require_plain(review)
+        if is_confirmed:
+            require_no_warning(review)
     except Refusal as refusal:
         return Row(review=review, refusal=refusal)
     return Row(review=review, draft=draft)
@@ -176,12 +184,13 @@ def draw_rows(screen: Screen, rows: Sequence[Row], arguments: Namespace) -> None
     if plain:
         screen.line()
         screen.table(
-            ["release", "asked by", "bytes", "still needed"],
+            ["release", "asked by", "bytes", "warnings", "still needed"],
             [
                 [
                     row.name,
                     requester_text(row.request),
                     _describe_bytes(row),
+                    str(verdict.warnings if (verdict := find_verdict(row.review)) else 0),
                     describe_missing_roles(row.review.tally),
                 ]
                 for row in plain
@@ -196,7 +205,9 @@ def _draw_row(screen: Screen, row: Row) -> None:
         screen.heading(row.draft.question)
     elif pending is not None:
         screen.heading(f"{describe_statement(review, pending.statement)}: signed before, and sent again")
+    draw_verdict(screen, review)
     draw_warnings(screen, review)
+    draw_changes(screen, review.comparison.changes if review.comparison else ())
     draw_artifacts(screen, review)
     draw_evidence(screen, review)
     draw_ticket(screen, row.request)

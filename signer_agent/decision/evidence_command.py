@@ -27,7 +27,7 @@ from signer_agent.review.evidence_reports import read_evidence
 MAX_SHOWN_CHARS: Final = 200_000
 MAX_SHOWN_LINES: Final = 2000
 MAX_REPORT_CHARS: Final = 300
-_ORDER: Final = (Mark.FAILED, Mark.DONE, Mark.RECORD)
+_ORDER: Final = (Mark.FAILED, Mark.WARNING, Mark.RECORD)
 
 
 def add_evidence_arguments(parser: ArgumentParser) -> None:
@@ -64,7 +64,8 @@ def _list(agent: Agent, request: Request, arguments: Namespace) -> int:
     if not files:
         screen.answer(Mark.WARNING, f"{request.context.signer} attached no evidence to {what}")
         return 0
-    screen.answer(Mark.DONE, f"{request.context.signer} attached {count_text(len(files), 'file')} to {what}")
+    attached = f"attached {count_text(len(files), 'file')} to {what}"
+    screen.answer(Mark.RECORD, f"{request.context.signer} {attached}, and reports:")
     draw_reports(screen, files)
     named = command(arguments, "evidence", arguments.ceremony)
     screen.next("Save them, to open them with your own programs", [*named, "--save", "evidence"])
@@ -79,9 +80,10 @@ def draw_reports(screen: Screen, files: Iterable[EvidenceFile]) -> None:
 
 
 def _find_mark(file: EvidenceFile) -> Mark:
-    if file.report is None or file.report.passed is False:
-        return Mark.FAILED
-    return Mark.DONE if file.report.passed else Mark.RECORD
+    """Return no ✓: a report is its requester's word."""
+    if file.report is None:
+        return Mark.WARNING
+    return Mark.FAILED if file.report.passed is False else Mark.RECORD
 
 
 def _show(agent: Agent, request: Request, arguments: Namespace) -> int:

@@ -6,6 +6,7 @@ from typing import Final
 
 from quorumseal.artifacts.digests import hash_files
 from quorumseal.evidence.pipeline_job import FORMAT, JOB_FILE, write_pipeline_job
+from quorumseal.evidence.report import list_jobs
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import FileError
 from quorumseal.rules.statements.statements import Subject
@@ -14,7 +15,6 @@ from signer_agent.gate.answer import JobRelease
 from signer_agent.gate.held_job import BuiltFiles, GuardedJob, HeldJob, RejectedError
 from signer_agent.releases.attached_files import AttachedFile, find_repository_indexes, read_attached_files
 from signer_agent.releases.request import fetch_images
-from signer_agent.review.release_job import list_jobs
 
 IMAGES_FILE: Final = "images.txt"
 _MAX_IMAGES_BYTES: Final = 64 << 10

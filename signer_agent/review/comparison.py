@@ -14,6 +14,7 @@ from quorumseal.artifacts.finder import HashedArtifact, Sources, find_files
 from quorumseal.artifacts.images.reference import files_of, images_of
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import FileError
+from quorumseal.rules.policy.policy import Kind
 from quorumseal.rules.statements.statements import Request, Subject
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import replace
@@ -38,12 +39,16 @@ def compare_release(
     ``scripted`` are packages that run a command where they are installed, as the evidence says.
     """
     request = review.request.statement
-    last, is_hidden = find_last_release(agent, request, review.observation.newest)
+    last, is_hidden = None, False
+    if request.kind is not Kind.RE_APPROVAL:  # else the earlier approval is in doubt, and vouches for nothing
+        last, is_hidden = find_last_release(agent, request, review.observation.newest)
     new = read_artifacts(agent.home, files_of(request), files)
     old = _find_earlier_inventories(agent, last, sources) if last else {}
     pairs = match_artifacts(last.request, request) if last else {}
     before = {name: old.get(pairs.get(name, "")) for name in new}
-    changes, all_contents = _compare_all(before, new, scripted)
+    both = [(before[name], new[name]) for name in new]
+    compared = compare_inventories(both, packages_with_scripts=scripted) if both else []
+    changes = dict(zip(new, compared, strict=True))
     found, uncompared = list[tuple[str, Change]](), list[str]()
     for name in (subject.name for subject in files_of(request)):
         if name not in review.findings.found:
@@ -53,18 +58,15 @@ def compare_release(
         elif last and name not in pairs:
             text = f"{last.request.version} had no such file"
             found.append((name, Change(weight=Weight.QUESTION, text=text)))
-            found += ((name, each) for each in all_contents[name] if each.weight is Weight.DANGER)
         elif last and before[name] is None:
             uncompared.append(name)
-            found += ((name, each) for each in _describe_uncompared(changes[name], all_contents[name]))
-        else:
-            found += ((name, each) for each in changes[name])
+        found += ((name, each) for each in changes.get(name, ()))
     found += _compare_images(agent, review, last, sources)
     if is_hidden:
         text = "The coordinator does not show each earlier release: this may be compared with an old one"
         found.append(("", Change(weight=Weight.QUESTION, text=text)))
     if last and uncompared:
-        text = f"This machine has no copy of {last.request.version} to compare with: name one with --before"
+        text = f"This machine has no copy of {last.request.version}: all counts as new, or use --before"
         found += ((name, Change(weight=Weight.QUESTION, text=text)) for name in uncompared)
     return Comparison(
         last=last,
@@ -79,26 +81,6 @@ def _compare_images(
     for image in images_of(review.request.statement):
         for change in compare_image(agent.home, image, earlier, review.findings, sources.copies):
             yield image.name, change
-
-
-def _compare_all(
-    before: Mapping[str, Inventory | None], new: Mapping[str, Inventory], scripted: Collection[str]
-) -> tuple[dict[str, tuple[Change, ...]], dict[str, tuple[Change, ...]]]:
-    """Return what is new in each artifact; where none is known before, also what is if all of it is new."""
-    alone = [name for name in new if before[name] is None]
-    pairs = [(before[name], new[name]) for name in new]
-    pairs += [(Inventory(digest="", format=new[name].format), new[name]) for name in alone]
-    found = compare_inventories(pairs, packages_with_scripts=scripted) if pairs else []
-    return dict(zip(new, found, strict=False)), dict(zip(alone, found[len(new) :], strict=True))
-
-
-def _describe_uncompared(first: Sequence[Change], all_contents: Sequence[Change]) -> Iterator[Change]:
-    """Yield what hides, and what runs by itself: that may be new."""
-    hidden = [each for each in first if each.weight is Weight.DANGER]
-    yield from hidden
-    for each in all_contents:
-        if each.weight is Weight.DANGER and each not in hidden:
-            yield replace(each, weight=Weight.QUESTION)
 
 
 def match_artifacts(old: Request, new: Request) -> dict[str, str]:

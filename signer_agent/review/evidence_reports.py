@@ -2,13 +2,13 @@
 """What the evidence of a request says, as far as this agent can fetch and read it."""
 
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from quorumseal.evidence.checks import CheckResult
-from quorumseal.evidence.provenance import VerifiedProvenance, verify_provenance
+from quorumseal.evidence.provenance import VerifiedProvenance, select_builds, verify_provenance
 from quorumseal.evidence.reading import read_reports
-from quorumseal.evidence.report import EvidenceFile, EvidenceReport, Topic
+from quorumseal.evidence.report import EvidenceFile, EvidenceReport, Topic, list_jobs
 from quorumseal.refusal import FileError, Refusal, VerificationError
 from quorumseal.rules.statements.statements import CheckOutcome, Request
 from quorumseal.value import Value, replace
@@ -53,7 +53,11 @@ def _add_report(found: FetchedEvidence, report: EvidenceReport | FileError) -> F
 
 
 def judge_provenance(
-    evidence: Iterable[FetchedEvidence], artifacts: Mapping[str, frozenset[str]], source: str | None
+    evidence: Sequence[FetchedEvidence],
+    artifacts: Mapping[str, frozenset[str]],
+    source: str | None,
+    *,
+    version: str,
 ) -> CheckResult | None:
     """Return what the signed attestations prove about all artifacts; None if there is no attestation."""
     signed = [
@@ -67,6 +71,7 @@ def judge_provenance(
     if source is None:
         return replace(unknown, text="the policy names no source repository for this product")
     digests = frozenset[str]().union(*artifacts.values())
+    commits = {job.commit for job in list_jobs(each.file for each in evidence)}
     deadline = time.monotonic() + MAX_PROVENANCE_SECONDS
     builds, refusals = dict[str, tuple[VerifiedProvenance, ...]](), list[Refusal]()
     for each in signed:
@@ -74,7 +79,8 @@ def judge_provenance(
             refusals.append(FileError("provenance.form", "verifying all provenance takes too much time"))
             break
         try:
-            builds[each.file.digest] = verify_provenance(each.data, digests, source)
+            verified = verify_provenance(each.data, digests, source)
+            builds[each.file.digest] = select_builds(verified, version, commits)
         except Refusal as refusal:
             refusals.append(refusal)
     found = [build for each in builds.values() for build in each]

@@ -14,15 +14,14 @@ from quorumseal.artifacts.finder import Sources
 from quorumseal.evidence.checks import CheckResult, count_tests, find_outcomes
 from quorumseal.evidence.report import EvidenceFile, Topic
 from quorumseal.rules.ceremony.ceremony import Ceremony
-from quorumseal.rules.policy.policy import KINDS_OF_RELEASE, Kind
+from quorumseal.rules.policy.policy import KINDS_OF_RELEASE
 from quorumseal.rules.statements.statements import EVIDENCE_CHECKS, CheckOutcome, Request
 from quorumseal.value import replace
 from signer_agent.home.agent import Agent
 from signer_agent.review.comparison import compare_release, copy_artifacts
 from signer_agent.review.evidence_reports import FetchedEvidence, judge_provenance, read_evidence
-from signer_agent.review.last_release import describe_release
 from signer_agent.review.release_job import describe_jobs
-from signer_agent.review.review import Comparison, Review
+from signer_agent.review.review import Review
 
 _MIN_TESTS_LEFT: Final = 0.75
 """Of those of the last release: fewer must be explained."""
@@ -40,17 +39,14 @@ def examine_release(agent: Agent, review: Review, sources: Sources) -> Review:
 
 
 def _examine(agent: Agent, review: Review, sources: Sources) -> Review:
-    request = review.request.statement
     files = copy_artifacts(review.findings.found, sources)
     judged = judge_release(agent, review, files)
     scripted = frozenset[str]().union(
         *(each.report.packages_with_scripts for each in judged.evidence if each.report is not None)
     )
-    if request.kind is Kind.RE_APPROVAL:
-        return replace(judged, comparison=_compare_reapproval(review, agent.name))
     comparison = compare_release(agent, review, files, sources, scripted)
     last = comparison.last.request if comparison.last else None
-    found = [*describe_jobs(agent, judged, last)]
+    found = [*_find_unread("Evidence", judged.evidence), *describe_jobs(agent, judged, last)]
     if last is not None:
         found += [
             *_find_old_tests(last, judged.evidence),
@@ -58,6 +54,12 @@ def _examine(agent: Agent, review: Review, sources: Sources) -> Review:
         ]
     comparison = replace(comparison, changes=tuple(sort_changes([*found, *comparison.changes])))
     return replace(judged, comparison=comparison)
+
+
+def _find_unread(what: str, evidence: Sequence[EvidenceFile]) -> Iterator[Change]:
+    """Name the files that are withheld or unreadable, whatever the policy asks for: they may be bad news."""
+    if names := tuple(f"{each.name}: {each.problem}" for each in evidence if each.report is None):
+        yield Change(weight=Weight.QUESTION, text=f"{what} could not be read", names=names)
 
 
 def _find_old_tests(last: Request, evidence: Sequence[EvidenceFile]) -> Iterator[Change]:
@@ -76,11 +78,12 @@ def _find_old_tests(last: Request, evidence: Sequence[EvidenceFile]) -> Iterator
 
 
 def _compare_tests(agent: Agent, last: Request, evidence: Sequence[EvidenceFile]) -> Iterator[Change]:
-    """Say if clearly fewer tests ran than for the last release, if the coordinator still has its report."""
+    """Say if clearly fewer tests ran than for the last release, or if its report is not to be had."""
     now, reports = count_tests(evidence), [each for each in last.evidence if each.kind == Topic.TESTS]
     if now and reports:
-        earlier = read_evidence(agent, replace(last, evidence=tuple(reports)))
-        before = count_tests([each.file for each in earlier])
+        earlier = [each.file for each in read_evidence(agent, replace(last, evidence=tuple(reports)))]
+        yield from _find_unread(f"The test report of {last.version}", earlier)
+        before = count_tests(earlier)
         if now < before * _MIN_TESTS_LEFT:
             text = f"Clearly fewer tests ran than for {last.version}: {now:,} instead of {before:,}"
             yield Change(weight=Weight.QUESTION, text=text)
@@ -106,15 +109,11 @@ def judge_evidence(
         artifacts,
         requester=request.context.signer,
         at=at,
-        provenance=judge_provenance(found, artifacts, ceremony.policy.source_of(request.product)),
+        provenance=judge_provenance(
+            found, artifacts, ceremony.policy.source_of(request.product), version=request.version
+        ),
     )
     return tuple(each for each in outcomes if each.name in needed or each.outcome is CheckOutcome.FAIL)
-
-
-def _compare_reapproval(review: Review, signer: str) -> Comparison:
-    earlier = review.background.earlier
-    same = Change(weight=Weight.RECORD, text="Nothing: these are the bytes that were approved then")
-    return Comparison(last=describe_release(earlier, signer) if earlier else None, changes=(same,))
 
 
 def _find_digests(request: Request, files: Mapping[str, Path]) -> dict[str, frozenset[str]]:

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which job will publish a release, as its requester says, and whether its workflow was used before."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
 from quorumseal.artifacts.contents.change import Change, Weight
 from quorumseal.evidence.pipeline_job import JOB_FILE, PipelineJob
-from quorumseal.evidence.report import EvidenceFile, Topic
+from quorumseal.evidence.report import Topic, list_jobs
 from quorumseal.rules.statements.statements import Request
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import replace
@@ -34,21 +34,14 @@ def compare_job(job: PipelineJob, before: Sequence[PipelineJob], *, requester: s
     """Describe a job; ``last`` is the version that the jobs ``before`` published, or empty."""
     names = [f"{job.repository} at {job.commit}", f"{job.workflow}, environment {job.environment}"]
     weight, text = Weight.QUESTION, f"This job will publish it, says {requester}"
-    if not last:
-        weight = Weight.RECORD
-    elif not before:
-        text += f", and nothing shows what published {last}"
+    if not before:
+        text += f", and nothing shows what published {last}" if last else ""
     elif _name_workflow(job) in map(_name_workflow, before):
         weight, text = Weight.RECORD, f"The workflow that publishes it is that of {last}, says {requester}"
     else:
         text = f"The workflow that publishes it changed since {last}, says {requester}"
         names.append(f"{last}: {before[0].workflow} at {before[0].commit}")
     return Change(weight=weight, text=text, names=tuple(names))
-
-
-def list_jobs(evidence: Iterable[EvidenceFile]) -> list[PipelineJob]:
-    reports = (report for each in evidence if each.report for report in (each.report, *each.report.others))
-    return [report.job for report in reports if report.job]
 
 
 def _read_last_jobs(agent: Agent, last: Request) -> list[PipelineJob]:

@@ -5,13 +5,16 @@ from collections import Counter
 from collections.abc import Iterator
 
 from quorumseal.artifacts.contents.change import Weight
+from quorumseal.artifacts.contents.changes_screen import NOT_CLEARED
+from quorumseal.refusal import Refusal
+from quorumseal.rules.ceremony.losses import explain_losses
 from quorumseal.rules.policy.policy import KINDS_OF_RELEASE
 from quorumseal.rules.statements.signed import Signed
 from quorumseal.rules.statements.statements import Check, CheckOutcome, Decision
 from quorumseal.terminal import Mark
 from quorumseal.terminal.amounts import count_text
 from quorumseal.value import Value
-from signer_agent.review.review import Involvement, Review
+from signer_agent.review.review import Involvement, Review, find_changed_digests
 
 
 class ReviewVerdict(Value):
@@ -23,8 +26,12 @@ class ReviewVerdict(Value):
     """Whether this signer is asked to decide."""
 
     @property
+    def warnings(self) -> int:
+        return self.dangers + self.questions
+
+    @property
     def mark(self) -> Mark:
-        return Mark.FAILED if self.dangers else Mark.WARNING if self.questions else Mark.DONE
+        return Mark.FAILED if self.dangers else Mark.WARNING if self.questions else Mark.UNKNOWN
 
     @property
     def text(self) -> str:
@@ -34,7 +41,7 @@ class ReviewVerdict(Value):
         if self.questions:
             asked = f"{count_text(self.questions, 'thing')} to explain"
             return f"Ask before you sign: {asked}" if self.can_sign else asked
-        return "Nothing unusual found"
+        return NOT_CLEARED
 
 
 def find_verdict(review: Review) -> ReviewVerdict | None:
@@ -50,6 +57,16 @@ def find_verdict(review: Review) -> ReviewVerdict | None:
     )
 
 
+def require_no_warning(review: Review) -> None:
+    """Refuse an approval by ``--yes`` under any ✗ or !: only a person who saw it may sign despite it."""
+    if (verdict := find_verdict(review)) is not None and verdict.warnings:
+        raise Refusal(
+            "decision.warnings",
+            f"--yes overrides no warning, and the review shows {verdict.warnings}: nothing was signed",
+            hint="read them, then approve at a terminal, without --yes",
+        )
+
+
 def _weigh(review: Review) -> Iterator[Weight]:
     """Yield the weight of everything that the screen marks with ✗ or !."""
     assert review.comparison is not None  # noqa: S101 - the caller has looked
@@ -58,6 +75,14 @@ def _weigh(review: Review) -> Iterator[Weight]:
         if check.outcome is not CheckOutcome.PASS:
             yield Weight.DANGER if check.name in review.own_checks else Weight.QUESTION
     yield from (Weight.QUESTION for _ in find_waivers(review))
+    request, about, replaced = review.request.statement, review.background.earlier, review.superseded
+    questions = (
+        review.changed_pages,
+        explain_losses(review.ceremony, at=review.at, say=str),
+        about and request.earlier and find_changed_digests(about.chain.ceremony.request.statement, request),
+        request.supersedes and (replaced is None or find_changed_digests(replaced, request)),
+    )
+    yield from (Weight.QUESTION for is_so in questions if is_so)
     dangers = (
         review.background.refusal is not None,
         review.findings.refusal is not None or review.findings.outcome is CheckOutcome.FAIL,

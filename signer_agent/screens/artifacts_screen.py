@@ -36,7 +36,7 @@ _KINDS = {
     "other": (Mark.FAILED, "OTHER BYTES than asked for are here:"),
     "missing": (Mark.WARNING, "Not checked on this machine:"),
     ArtifactHolder.REQUESTER: (
-        Mark.WARNING,
+        Mark.UNKNOWN,
         "Fetched from where {requester} says, and the digest matches; you have no copy:",
     ),
     ArtifactHolder.SIGNER: (Mark.DONE, "The same bytes as your own copy:"),
@@ -89,4 +89,4 @@ def draw_without_copy(screen: Screen, review: Review) -> None:
         listed = ", ".join(map(as_word, names[:_MAX_REPEATED_NAMES])) + (
             f" and {more} more" if more > 0 else ""
         )
-        screen.item(Mark.WARNING, f"You approve without a copy of your own: {listed}")
+        screen.item(Mark.UNKNOWN, f"You approve without a copy of your own: {listed}")

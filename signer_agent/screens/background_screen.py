@@ -13,7 +13,7 @@ from quorumseal.rules.policy_change.policy_differences import Difference
 from quorumseal.rules.policy_change.succession import with_gaps
 from quorumseal.rules.policy_change.summary import spoken_code, summarise_change
 from quorumseal.rules.releases.gaps import Gap
-from quorumseal.rules.statements.statements import Report, Request
+from quorumseal.rules.statements.statements import Report
 from quorumseal.terminal import Mark, Screen, time_text
 from quorumseal.terminal.amounts import count_text
 from quorumseal.terminal.foreign_text import visible_name
@@ -21,7 +21,7 @@ from quorumseal.terminal.screen import Json
 from quorumseal.terminal.times import moment_text
 from quorumseal.value import fields
 from signer_agent.review.proposed_change import ProposedChange
-from signer_agent.review.review import Review
+from signer_agent.review.review import Review, find_changed_digests, name_digests
 from signer_agent.review.shared_keys import ProposedSharedKey
 from signer_agent.screens.ceremony_screen import draw_request, draw_roles
 from signer_agent.screens.emergency_screen import draw_requester_text
@@ -190,7 +190,7 @@ def draw_revision(screen: Screen, review: Review) -> None:
         screen.item(Mark.WARNING, "The coordinator does not show that request:")
         screen.line(f"    {request.supersedes}")
         return
-    changed = _find_changed_digests(review.superseded, request)
+    changed = find_changed_digests(review.superseded, request)
     if not changed:
         screen.item(Mark.DONE, "the same artifacts and evidence")
     for name, was in changed.items():
@@ -204,8 +204,8 @@ def draw_other_evidence(screen: Screen, review: Review) -> None:
     about, request = review.background.earlier, review.request.statement
     if about is None or request.earlier is None:
         return
-    for name, was in _find_changed_digests(about.chain.ceremony.request.statement, request).items():
-        how = "new" if was is None else "changed" if name in _digests(request) else "gone"
+    for name, was in find_changed_digests(about.chain.ceremony.request.statement, request).items():
+        how = "new" if was is None else "changed" if name in name_digests(request) else "gone"
         screen.item(
             Mark.WARNING,
             f"{how} since the release: {visible_name(name)}{', which was' if was else ''}",
@@ -221,18 +221,5 @@ def revision_json(review: Review) -> Json:
         return None
     return {
         "ceremony": earlier.ceremony,
-        "changed": {**_find_changed_digests(earlier, review.request.statement)},
+        "changed": {**find_changed_digests(earlier, review.request.statement)},
     }
-
-
-def _find_changed_digests(earlier: Request, later: Request) -> dict[str, str | None]:
-    """Return the earlier digests of artifacts and evidence that changed, vanished or are new."""
-    before, after = _digests(earlier), _digests(later)
-    return {
-        name: before.get(name) for name in sorted({*before, *after}) if before.get(name) != after.get(name)
-    }
-
-
-def _digests(request: Request) -> dict[str, str]:
-    evidence = {f"{each.kind}: {each.name}": each.digest for each in request.evidence}
-    return {subject.name: subject.digest for subject in request.subjects} | evidence

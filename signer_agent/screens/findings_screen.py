@@ -32,7 +32,7 @@ def draw_comparison(screen: Screen, review: Review) -> None:
         return
     screen.heading(_describe_last(review))
     if comparison.last is None:
-        screen.item(Mark.RECORD, "No release was approved before: there is nothing to compare with")
+        screen.item(Mark.RECORD, "Compared with no earlier release: everything in it counts as new")
     draw_changes(screen, comparison.changes)
 
 
@@ -60,9 +60,6 @@ def draw_checks(screen: Screen, review: Review) -> None:
             _draw_result(screen, found[name], width, is_own=name in own)
         else:
             screen.item(Mark.WAITING, f"{name:<{width}}  you answer for this: approve with --checked {name}")
-    requester = review.request.statement.context.signer
-    if any(result.word_of for result in review.checks):
-        screen.note(f"{requester}, who asks for this release, gave these reports")
     if others := [f"{name} ({join_words(needed[name])})" for name in needed if name not in rows]:
         screen.item(Mark.RECORD, f"Others answer for {join_words(others)}")
 
@@ -78,8 +75,9 @@ def find_needed_checks(review: Review) -> dict[str, tuple[str, ...]]:
 
 def _draw_result(screen: Screen, result: CheckResult, width: int, *, is_own: bool) -> None:
     is_passed = result.outcome is CheckOutcome.PASS
-    mark = Mark.DONE if is_passed else Mark.FAILED if is_own else Mark.WARNING
-    screen.item(mark, f"{result.name:<{width}} ", Foreign(result.text, _MAX_CHARS))
+    mark = result.mark if is_passed or is_own else Mark.WARNING
+    says = f" {result.word_of} reports:" if result.word_of else ""
+    screen.item(mark, f"{result.name:<{width}} {says}", Foreign(result.text, _MAX_CHARS))
     for detail in () if is_passed else result.details[:_MAX_DETAILS]:
         screen.quote(detail, limit=_MAX_CHARS)
 

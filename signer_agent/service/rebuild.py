@@ -22,7 +22,7 @@ from quorumseal.artifacts.contents.reader import read_inventories
 from quorumseal.artifacts.finder import ArtifactFindings, Sources, find_files
 from quorumseal.artifacts.locators import WaitBudget
 from quorumseal.artifacts.private_copies import PrivateCopies
-from quorumseal.evidence.provenance import verify_provenance
+from quorumseal.evidence.provenance import select_builds, verify_provenance
 from quorumseal.evidence.report import Topic
 from quorumseal.refusal import Refusal
 from quorumseal.rules.statements.statements import Request
@@ -141,7 +141,7 @@ def find_attested_commit(agent: Agent, review: Review) -> str:
             except Refusal as reason:
                 raise Refusal("evidence.missing", f"there is no {as_word(evidence.name)}: {reason}") from None
             with suppress(Refusal):
-                return verify_provenance(data, digests, source)[0].commit
+                return select_builds(verify_provenance(data, digests, source), request.version)[0].commit
     return ""
 
 

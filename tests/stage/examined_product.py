@@ -43,10 +43,11 @@ def report_tests(*failed: str, count: int = 40) -> bytes:
     return f"<testsuites><testsuite id='{next(_RUNS)}'>{cases}</testsuite></testsuites>".encode()
 
 
-def npm_package(version: str, **dependencies: str) -> bytes:
+def npm_package(version: str, postinstall: str = "", /, **dependencies: str) -> bytes:
     """Return a package as ``npm pack`` makes it."""
     needed = {"follow-redirects": "^1.15", **dependencies}
     described = {"name": "axios", "version": version, "dependencies": needed}
+    described |= {"scripts": {"postinstall": postinstall}} if postinstall else {}
     files = {"package.json": json.dumps(described), "index.js": f"export const version = '{version}';\n"}
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w") as archive:

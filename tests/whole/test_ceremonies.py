@@ -237,7 +237,8 @@ def test_a_request_that_takes_the_place_of_the_reviewed_one_is_not_approved_unas
     assert main(["approve", release, *approve]) != 0
     _, *named = shlex.split(capsys.readouterr().err.splitlines()[-1])
     assert named == ["approve", second, "--artifacts", str(other), *office.home("alice")]
-    assert main([*named, "--yes"]) == 0
+    assert main([*named, "--yes"]) != 0
+    assert "[decision.warnings]" in capsys.readouterr().err, "other bytes than before are a warning"
 
 
 @pytest.mark.slow

@@ -29,6 +29,7 @@ class _Comparison(Value):
     before: Mapping[str, ContainedFile]
     packages_with_scripts: Collection[str] = ()
     source: SourceFiles | None = None
+    has_baseline: bool = True
 
     @property
     def added(self) -> list[str]:
@@ -46,13 +47,12 @@ def find_changes(
     source: SourceFiles | None = None,
     packages_with_scripts: Collection[str] = (),
 ) -> tuple[Change, ...]:
-    """Return what is new, worst first; of a first release, what runs by itself.
+    """Return what is new, worst first.  Without ``old`` everything is new: an attacker may have removed it.
 
     ``packages_with_scripts`` run a command where they are installed, as a lock file says.
     """
-    if old is None:
-        return tuple(sort_changes([*_find_hidden(_compare(new, new)), *_describe_first(new)]))
-    both = replace(_compare(old, new), source=source, packages_with_scripts=packages_with_scripts)
+    both = _compare(old or Inventory(digest="", format=new.format), new)
+    both = replace(both, source=source, packages_with_scripts=packages_with_scripts, has_baseline=bool(old))
     return tuple(sort_changes(change for rule in _RULES for change in rule(both)))
 
 
@@ -78,7 +78,7 @@ def _find_hidden(both: _Comparison) -> Iterator[Change]:
     new = both.new
     if new.incomplete:
         yield Change(weight=Weight.DANGER, text=f"It could not be read to its end: {new.incomplete}")
-    if both.old.incomplete and both.old is not new:
+    if both.old.incomplete:
         text = f"The release before could not be read to its end: {both.old.incomplete}"
         yield Change(weight=Weight.DANGER, text=text)
     for text, names in (
@@ -176,8 +176,8 @@ def find_needed_packages(inventory: Inventory) -> dict[str, str]:
     return needed
 
 
-_ADDRESS: Final = re.compile(r"\s*(?:(?:@\s*)?(?!npm:)[a-z+]+:|[^()\s]*/)", re.IGNORECASE)
-"""A URL, a repository or a folder: a version has no slash, and Debian's is in brackets."""
+_ADDRESS: Final = re.compile(r"\s*(?:(?:@\s*)?(?!npm:)\w[\w+.@-]*:|[^()\s]*/)", re.IGNORECASE)
+"""A URL, a repository or a folder: a version has no slash or colon, and Debian's is in brackets."""
 
 
 def _find_new_packages(both: _Comparison) -> Iterator[Change]:
@@ -246,14 +246,15 @@ def _find_rights(both: _Comparison) -> Iterator[Change]:
         text = "Any user of the computer can now run these programs as their owner, often the administrator"
         yield Change(weight=Weight.DANGER, text=text, names=tuple(names))
     if _now_runs_as_root(both):
-        before = both.old.settings.get("User", "")
-        yield Change(weight=Weight.DANGER, text="It now runs as root; before, as", names=(before,))
+        before = (both.old.settings.get("User", ""),) if both.has_baseline else ()
+        text = "It now runs as root; before, as" if before else "It runs as root"
+        yield Change(weight=Weight.DANGER, text=text, names=before)
 
 
 def _now_runs_as_root(both: _Comparison) -> bool:
     if both.new.format is not Format.IMAGE or both.new.incomplete:  # of a damaged one, the user is not known
         return False
-    return containers.is_root(both.new) and not containers.is_root(both.old)
+    return containers.is_root(both.new) and not (both.has_baseline and containers.is_root(both.old))
 
 
 def _find_unreadable_code(both: _Comparison) -> Iterator[Change]:
@@ -287,12 +288,13 @@ def _has_got_long_line(both: _Comparison, name: str) -> bool:
 _PACKED: Final = re.compile(r"\.(?:jar|war|whl|egg|tgz|tar\.\w+|deb|rpm|nupkg|gem|asar|phar|pyc|pyo)$")
 
 
-def _find_programs(both: _Comparison) -> Iterator[Change]:
-    def is_closed(name: str, file: ContainedFile) -> bool:
-        return file.is_program or _PACKED.search(name) is not None
+def _is_closed(name: str, file: ContainedFile) -> bool:
+    return file.is_program or _PACKED.search(name) is not None
 
-    if names := _names_where(both, is_closed):
-        had_some = any(is_closed(name, file) for name, file in both.old.files.items())
+
+def _find_programs(both: _Comparison) -> Iterator[Change]:
+    if names := _names_where(both, _is_closed):
+        had_some = any(_is_closed(name, file) for name, file in both.old.files.items())
         weight = Weight.RECORD if had_some else Weight.QUESTION
         yield Change(weight=weight, text="New programs that people can't read", names=tuple(names))
 
@@ -347,7 +349,7 @@ def _find_growth(both: _Comparison) -> Iterator[Change]:
         text = "Code is more than three times as large as before"
         yield Change(weight=Weight.QUESTION, text=text, names=tuple(grown))
     old, new = _total(both.old), _total(both.new)
-    if new > 2 * old + 100_000:
+    if both.has_baseline and new > 2 * old + 100_000:
         text = f"It is {new / max(old, 1):.0f} times as large as before"
         yield Change(weight=Weight.QUESTION, text=text)
 
@@ -362,23 +364,15 @@ def _count(both: _Comparison) -> Iterator[Change]:
     files = f"{count}: {len(both.changed)} changed, {len(both.added)} new, {gone} gone"
     sizes = f"{size_text(_total(both.new))} (was {size_text(_total(both.old))})"
     yield Change(weight=Weight.RECORD, text=f"{files}; {sizes}")
+    closed = [
+        name
+        for name in both.changed + both.added
+        if _is_closed(name, both.new.files[name]) or (both.new.format is Format.FILE and not is_code(name))
+    ]
+    if closed:
+        yield Change(weight=Weight.RECORD, text="New or changed, and not looked into", names=tuple(closed))
     if any(map(is_code, both.changed + both.added)):
         yield Change(weight=Weight.RECORD, text="Quorumseal did not judge what the changed code does")
-
-
-def _describe_first(new: Inventory) -> Iterator[Change]:
-    by_time = defaultdict[str, list[str]](list)
-    for each in find_autostarts(new).values():
-        by_time[each.when].append(each.shown)
-    for when, names in by_time.items():
-        yield Change(weight=Weight.RECORD, text=f"It runs something by itself {when}", names=tuple(names))
-    if names := [name for name, file in new.files.items() if file.is_set_uid]:
-        text = "Any user can run these programs as their owner"
-        yield Change(weight=Weight.RECORD, text=text, names=tuple(names))
-    if needed := find_needed_packages(new):
-        text = f"It needs {count_text(len(needed), 'other package')}"
-        yield Change(weight=Weight.RECORD, text=text, names=tuple(needed))
-    yield Change(weight=Weight.RECORD, text=f"{count_text(len(new.files), 'file')}, {size_text(_total(new))}")
 
 
 _RULES: Final[tuple[Callable[[_Comparison], Iterator[Change]], ...]] = (

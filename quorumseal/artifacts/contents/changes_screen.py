@@ -8,6 +8,8 @@ from quorumseal.artifacts.contents.change import Change, Weight
 from quorumseal.terminal import Mark, Screen
 
 MARKS: Final = {Weight.DANGER: Mark.FAILED, Weight.QUESTION: Mark.WARNING, Weight.RECORD: Mark.RECORD}
+NOT_CLEARED: Final = "Only known signs of attack were looked for; the rest was not looked into"
+"""The calmest verdict.  There is no all-clear: a requester can try until no sign is left."""
 _MAX_CHANGES: Final = 12
 _MAX_NAMES: Final = 3
 _MAX_NAME_CHARS: Final = 300

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from quorumseal.artifacts.contents.change import Change, Weight
-from quorumseal.artifacts.contents.changes_screen import MARKS, draw_changes
+from quorumseal.artifacts.contents.changes_screen import MARKS, NOT_CLEARED, draw_changes
 from quorumseal.artifacts.contents.comparer import compare_inventories
 from quorumseal.artifacts.contents.reader import read_inventories
 from quorumseal.artifacts.contents.source_files import read_source_files
@@ -27,7 +27,7 @@ def add_compare_arguments(parser: ArgumentParser) -> None:
         "old",
         nargs="?",
         metavar="OLD",
-        help="the artifact of the release before; without it, you see what the first release runs",
+        help="the artifact of the release before; without it, everything counts as new",
     )
     parser.add_argument(
         "new", metavar="NEW", help="the artifact of the new release: a file, or an image as REGISTRY/NAME:TAG"
@@ -44,7 +44,7 @@ def run_compare(arguments: Namespace) -> int:
     """Show what is new in an artifact since the release before, worst first.
 
     It reads npm, Python, Java and Debian packages, other archives, and container images in a file or a
-    registry.  Exit code 12 means that something needs an explanation.
+    registry.  Exit code 12 means that something needs an explanation; 0 does not mean that it is harmless.
     """
     names = [name for name in (arguments.old, arguments.new) if name is not None]
     images = [name for name in names if _is_image(name)]
@@ -95,7 +95,7 @@ def _compare_images(names: Sequence[str]) -> Sequence[Change]:
 
 def _describe(open_questions: Sequence[Change], name: str) -> tuple[Mark, str]:
     if not open_questions:
-        return Mark.DONE, f"Found nothing unusual in {name}"
+        return Mark.UNKNOWN, NOT_CLEARED
     worst = open_questions[0].weight
     count = sum(change.weight is worst for change in open_questions)
     must = "must" if worst is Weight.DANGER else "should"

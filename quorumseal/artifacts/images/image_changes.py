@@ -143,7 +143,7 @@ def _pad(size: int) -> bytes:
 
 
 def find_image_changes(old: RegistryImage | None, new: RegistryImage, reader: ImageReader) -> list[Change]:
-    """Return what is new, worst first, and for which platforms; of a first image, what it runs."""
+    """Return what is new, worst first, and for which platforms; without ``old`` everything is new."""
     found = dict[Change, list[str]]()
     for name, change in _find_platform_changes(old, new, reader):
         found.setdefault(change, []).append(name)
@@ -221,6 +221,6 @@ def _needs_explanation(change: Change) -> bool:
 
 def _compare_settings(old: ImagePart | None, new: ImagePart, reader: ImageReader) -> Iterable[Change]:
     """Compare how both start, without any layer."""
-    if old is not None:
-        parts = (replace(each, first_layer=len(each.platform.layers)) for each in (old, new))
-        yield from filter(_needs_explanation, _find_changes(*reader.read(*parts)))
+    parts = (replace(each, first_layer=len(each.platform.layers)) for each in (old, new) if each)
+    *before, now = reader.read(*parts)
+    return filter(_needs_explanation, _find_changes(before[0] if before else None, now))

@@ -11,6 +11,7 @@ from hashlib import sha256
 from io import StringIO
 from pathlib import Path
 from typing import Final
+from unittest.mock import patch
 
 from coordinator.publication.destination import ReleaseFiles
 from coordinator.publication.directory import Directory
@@ -27,6 +28,7 @@ from quorumseal.verifier.attestations import Attestation
 from quorumseal.verifier.bundle import MEDIA_TYPE
 from quorumseal.verifier.outcomes import Outcome
 from quorumseal.verifier.status_file import parse_status
+from signer_agent.decision import dialogue
 from signer_agent.home.home import Home
 from signer_agent.home.journal import Journal
 from signer_agent.releases.request import fetch_image
@@ -130,7 +132,8 @@ class Publisher(Value, kw_only=False):
 
     def _approve(self, release: str, people: Sequence[str], *words: str | Path) -> None:
         for person in people:
-            _run("approve", release, *words, "--yes", *self.office.home(person))
+            with patch.object(dialogue, "terminal_prompt", lambda: lambda _: "yes"):  # a first image warns
+                _run("approve", release, *words, *self.office.home(person))
 
 
 @contextmanager

@@ -111,7 +111,9 @@ def test_a_check_passes_only_by_a_report(
     result = outcome_of(check, *reports)
     assert (result.name, result.outcome) == (check, outcome), why
     assert said in result.text
-    assert result.mark is (Mark.DONE if outcome is PASS else Mark.FAILED)
+    assert result.mark is (
+        Mark.FAILED if outcome is not PASS else Mark.RECORD if result.word_of else Mark.DONE
+    )
 
 
 def test_an_artifact_without_a_report_is_named() -> None:

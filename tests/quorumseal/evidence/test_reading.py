@@ -92,7 +92,7 @@ OLD_PROVENANCE = {
     ("document", "topic", "passed", "text"),
     [
         (
-            b"<testsuites><testsuite><testcase/><testcase><skipped/></testcase></testsuite></testsuites>",
+            b"<testsuites><testcase name='a'/><testcase><skipped/></testcase></testsuites>",
             TESTS,
             True,
             "1 test ran, 0 failed, 1 skipped",
@@ -244,9 +244,15 @@ def test_what_has_no_single_meaning_is_refused(why: str, document: object, probl
             "1 test ran, 1 failed, 0 skipped",
         ),
         (
-            b'<testsuite failures="1"><testcase/></testsuite>',
+            b'<testsuite failures="1"><testcase name="a"/></testsuite>',
             False,
             "1 test ran, 0 failed, 0 skipped; but its summary counts failures",
+        ),
+        (b"<testsuite><testcase/></testsuite>", False, "0 tests ran, 0 failed, 1 skipped"),
+        (
+            b'<testsuite><testcase name="a" status="failed"/></testsuite>',
+            False,
+            "1 test ran, 1 failed, 0 skipped",
         ),
         (b'<testsuite tests="40"></testsuite>', False, "0 tests ran, 0 failed, 0 skipped"),
         (b'<testsuite><testcase status="notrun"/></testsuite>', False, "0 tests ran, 0 failed, 1 skipped"),
@@ -271,6 +277,12 @@ def test_a_test_report_says_when_the_tests_ran_and_which_failed() -> None:
         datetime(2026, 12, 23, 13, 24, 57, tzinfo=UTC),
         ("failed: a.b",),
     )
+
+
+def test_the_scan_of_an_image_without_a_digest_is_not_about_every_artifact() -> None:
+    grype = GRYPE | {"source": {"type": "image", "target": {"userInput": "alpine"}}}
+    for scan in (grype, TRIVY | {"ArtifactType": "container_image"}):
+        assert read(scan).about == {OTHER_DIGEST}
 
 
 def test_what_a_scan_was_told_to_ignore_counts() -> None:

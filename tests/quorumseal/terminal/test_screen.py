@@ -226,7 +226,7 @@ def test_the_answer_comes_first_and_the_next_command_last() -> None:
 @for_each_row("mark", Mark)
 def test_colour_is_only_an_addition_to_a_mark(mark: Mark) -> None:
     colour = Look(colour=True)
-    assert PLAIN.mark(mark) in "✓✗!○·"
+    assert PLAIN.mark(mark) in "✓✗!○?·"
     assert colour.mark(mark).replace("\x1b[0m", "").endswith(f"m{PLAIN.mark(mark)}")
     assert len({look.mark(each) for each in Mark for look in (PLAIN,)}) == len(Mark)
 

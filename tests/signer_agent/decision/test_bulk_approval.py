@@ -17,7 +17,9 @@ from quorumseal.terminal import Look, Screen
 from quorumseal.value import replace
 from signer_agent.decision.bulk_approval import Row, draw_rows, review_reapprovals, sign_row
 from signer_agent.home.errors import NoReceiptError
+from tests.stage import releases as stage
 from tests.stage.burning import BURNING, DAY, delegation, reapproval, revocation
+from tests.stage.examined_product import npm_package
 from tests.stage.refusing import refuses
 from tests.stage.releases import SHORT, Releases, bytes_of
 from tests.stage.simulated_coordinator import Message
@@ -274,3 +276,26 @@ def test_a_release_that_was_taken_back_is_not_approved_anew_for_a_hostile_coordi
     assert refused.stored is None
     assert str(refused.refusal) == "widget 1.0 was taken back"
     assert all(row.stored for row in others)
+
+
+@pytest.mark.slow
+def test_all_in_a_reapproval_is_new_and_no_yes_to_many_covers_an_alarm(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    releases = Releases(tmp_path)
+    packages = {"2.0": npm_package("2.0", "node steal.js"), "2.1": npm_package("2.1"), "2.2": b"plain"}
+    monkeypatch.setattr(stage, "bytes_of", packages.get)
+    for number, (version, package) in enumerate(packages.items(), start=200):
+        releases.release(version, stage.RESTING, number)
+        (tmp_path / f"widget@{version}").mkdir()
+        (tmp_path / f"widget@{version}" / "widget.tar.gz").write_bytes(package)
+    releases.ask()
+    agent, sources = releases.desk("bob").agent, Sources(paths=(tmp_path,))
+    asked, unasked = (review_reapprovals(agent, sources, is_confirmed=yes)[-3:] for yes in (False, True))
+    assert [row.refusal and row.refusal.code for row in asked] == ["decision.alone", None, None]
+    assert "│ follow-redirects" in text(asked)
+    assert [row.refusal and row.refusal.code for row in unasked] == [
+        "decision.alone",
+        "decision.warnings",
+        None,
+    ]

@@ -10,7 +10,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import Refusal
 from quorumseal.rules.statements.statements import Check, CheckOutcome, Choice
 from signer_agent.decision.draft import draft_decision
-from signer_agent.home.shown_waivers import store_shown_waivers
+from signer_agent.screens.review_screen import review_json
 from tests.stage.examined_product import Product, npm_package, report_tests
 from tests.stage.refusing import refuses
 
@@ -88,17 +88,13 @@ def test_a_waiver_is_in_the_question_and_on_the_first_lines_of_each_later_approv
 
 
 @pytest.mark.slow
-def test_an_approval_without_a_question_names_no_waiver_that_its_signer_was_never_shown(
-    product: Product,
-) -> None:
+def test_yes_signs_under_no_waiver_of_ones_own_or_of_others(product: Product) -> None:
     ceremony = product.open("1.0", npm_package("1.0"), tests=FAILED)
-    product.review("carol", ceremony)
+    with refuses("decision.warnings"):
+        product.approve("alice", ceremony, "--yes", *WAIVE)
     product.approve("alice", ceremony, *WAIVE)
-    with refuses("usage.not_confirmed", match="alice waived a check"):
+    with refuses("decision.warnings"):
         product.approve("carol", ceremony, "--yes")
-    home = product.desk("carol").agent.home
-    store_shown_waivers(home, product.coordinator.chains[ceremony].ceremony.waivers(besides="carol"))
-    product.approve("carol", ceremony, "--yes")
 
 
 def test_a_waiver_can_be_taken_back(product: Product) -> None:
@@ -109,12 +105,9 @@ def test_a_waiver_can_be_taken_back(product: Product) -> None:
     assert check.outcome is CheckOutcome.PASS
 
 
-def test_programs_read_the_same_as_the_screen_says(
-    product: Product, capsys: pytest.CaptureFixture[str]
-) -> None:
+def test_programs_read_the_same_as_the_screen_says(product: Product) -> None:
     ceremony = product.open("1.0", npm_package("1.0"), tests=FAILED)
-    product.approve("alice", ceremony, "--json", "--yes", *WAIVE)
-    review = json.loads(capsys.readouterr().out)["review"]
+    review = json.loads(json.dumps(review_json(product.review("alice", ceremony))))
     assert review["verdict"]["text"] == "Do not sign yet: 1 thing must be explained"
     assert [(check["name"], check["outcome"]) for check in review["checks"]] == [("tests", "fail")]
     assert review["own_checks"] == ["tests"]

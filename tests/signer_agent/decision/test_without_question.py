@@ -33,8 +33,12 @@ def decide(monkeypatch: pytest.MonkeyPatch) -> Decide:
         settings = Namespace(artifacts=Sources())
         monkeypatch.setattr(decision_commands, "open_agent", lambda _: nullcontext((desk.agent, settings)))
         monkeypatch.setattr(decision_commands, "find_person", lambda *_: desk.person)
-        unchecked = ["--unchecked-artifacts"] if choice is Choice.APPROVAL else ["--reason", "it is malware"]
-        return decision_commands.run_decision(arguments(choice, *words, "--yes", *unchecked), choice)
+        more = (
+            ["--artifacts", str(desk.artifact)]
+            if choice is Choice.APPROVAL
+            else ["--reason", "it is malware"]
+        )
+        return decision_commands.run_decision(arguments(choice, *words, "--yes", *more), choice)
 
     return run
 
@@ -81,6 +85,8 @@ def test_yes_to_a_version_signs_no_request_that_came_after_the_reviewed_one_had_
     if not is_listed:
         alice.look(reviewed)  # else on another machine
     other = exchange(fire, reviewed)
+    if exchange is EXCHANGES["other bytes"]:
+        alice.artifact.write_bytes(b"other bytes")
     for named in (["widget@1.0"], []):
         with refuses("usage.not_confirmed") as refused:
             decide(alice, *named)

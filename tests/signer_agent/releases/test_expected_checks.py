@@ -63,7 +63,7 @@ def test_a_requester_sees_what_the_reports_say_worst_first(tmp_path: Path) -> No
         "",
         "What your evidence says",
         "  ✗ b.xml: 40 tests ran, 1 failed, 0 skipped",
-        "  ✓ a.xml: 40 tests ran, 0 failed, 0 skipped",
+        "  · a.xml: 40 tests ran, 0 failed, 0 skipped",
         "  · c.xml: in no form that this program reads",
         "",
         "What the approvers will find",

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from quorumseal.artifacts.contents.change import Change, Weight
+from quorumseal.artifacts.contents.changes_screen import NOT_CLEARED
 from quorumseal.artifacts.contents.inventory import Format
 from quorumseal.artifacts.finder import ArtifactHolder, HashedArtifact, Sources
 from quorumseal.evidence.checks import CheckResult
@@ -19,13 +20,14 @@ from quorumseal.terminal import Look, Screen
 from quorumseal.value import replace
 from quorumseal.wire.client.answers import CeremonyPage
 from signer_agent.decision.inbox_command import describe_missing_roles
+from signer_agent.review import last_release
 from signer_agent.review.comparison import copy_artifacts, match_artifacts, read_artifacts
 from signer_agent.review.review import Comparison, Involvement, Review
 from signer_agent.review.verdict import find_verdict
 from signer_agent.screens.ceremony_screen import draw_roles
 from tests.stage.archives import entry, image, tar, zipped
 from tests.stage.examined_product import CHECKING, Product, npm_package, report_tests
-from tests.stage.organisation import ARTIFACT
+from tests.stage.organisation import ARTIFACT, Organisation
 from tests.stage.published import flat
 from tests.stage.refusing import refuses
 from tests.stage.simulated_coordinator import Message
@@ -53,7 +55,7 @@ def changes_of(review: Review) -> dict[str, tuple[str, ...]]:
 @for_each_row(
     "weights, outcomes, text",
     [
-        ([RECORD], {"tests": PASS}, "Nothing unusual found"),
+        ([RECORD], {"tests": PASS}, NOT_CLEARED),
         ([QUESTION, RECORD], {"tests": PASS}, "Ask before you sign: 1 thing to explain"),
         ([DANGER, QUESTION], {"tests": PASS}, "Do not sign yet: 1 thing must be explained"),
         ([RECORD], {"tests": FAIL}, "Do not sign yet: 1 thing must be explained"),
@@ -104,6 +106,46 @@ def test_evidence_that_the_coordinator_withholds_or_changes_never_counts_as_a_pa
     assert text in tests.text
 
 
+@pytest.mark.parametrize("is_withheld", [True, False], ids=["withheld", "damaged"])
+def test_evidence_that_cannot_be_read_is_a_warning_although_no_check_needs_it(
+    tmp_path: Path, is_withheld: bool
+) -> None:
+    product = Product(tmp_path, Organisation(products=("axios",)))
+    ceremony = product.open(
+        "1.0", tar(entry("notes", b"1")), tests=report_tests("login")[: None if is_withheld else -5]
+    )
+    if is_withheld:
+        product.coordinator.evidence = dict.fromkeys(product.coordinator.evidence, b"")
+    assert "Evidence could not be read" in changes_of(product.review("alice", ceremony))
+    with refuses("decision.warnings"):
+        product.approve("alice", ceremony, "--yes")
+    assert product.desk("alice").key.signed == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("gone", ["never released", "withheld", "no copy", "taken back"])
+def test_an_install_script_alarms_however_the_release_before_is_gone(
+    product: Product, monkeypatch: pytest.MonkeyPatch, gone: str
+) -> None:
+    if gone != "never released":
+        product.release("1.0", npm_package("1.0"), tests=report_tests())
+    ceremony = product.open("1.1", npm_package("1.1", "node steal.js"), tests=report_tests())
+    if gone == "withheld":
+        monkeypatch.setattr(last_release, "list_ceremonies", lambda *_, **__: ())
+    elif gone == "no copy":
+        (product.artifacts / "axios-1.0.tgz").unlink()
+    elif gone == "taken back":
+        monkeypatch.setattr(last_release, "_still_counts", lambda *_: False)
+    comparison = product.review("carol", ceremony).comparison
+    assert comparison is not None
+    assert (comparison.changes[0].weight, comparison.changes[0].names) == (
+        DANGER,
+        ("postinstall: node steal.js",),
+    )
+    with refuses("decision.warnings"):
+        product.approve("carol", ceremony, "--yes")
+
+
 def test_tests_that_ran_before_the_last_release_are_a_question(product: Product) -> None:
     old = report_tests()
     product.release("1.0", npm_package("1.0"), tests=old)
@@ -135,7 +177,7 @@ def test_clearly_fewer_tests_than_for_the_last_release_are_a_question(product: P
 
     product.desk("alice").agent.connection.hostile = forget  # type: ignore[attr-defined] # it is simulated
     ceremony = product.open("1.3", npm_package("1.3"), tests=report_tests(count=1))
-    assert not any("fewer tests" in text for text in changes_of(product.review("alice", ceremony)))
+    assert "The test report of 1.0 could not be read" in changes_of(product.review("alice", ceremony))
 
 
 @pytest.mark.slow
@@ -162,8 +204,7 @@ def test_a_coordinator_that_refuses_to_show_the_release_before_is_named(product:
         return message.content
 
     product.desk("dan").agent.connection.hostile = refuse  # type: ignore[attr-defined] # it is simulated
-    (hidden, *_) = changes_of(product.review("dan", ceremony))
-    assert "does not show each earlier release" in hidden
+    assert "does not show each earlier release" in " ".join(changes_of(product.review("dan", ceremony)))
 
 
 @pytest.mark.slow
@@ -172,7 +213,7 @@ def test_a_signer_without_a_copy_of_the_release_before_can_name_one(product: Pro
     before = (product.artifacts / "axios-1.0.tgz").rename(product.folder / "old.tgz")
     ceremony = product.open("1.1", npm_package("1.1", stealer="1"), tests=report_tests())
     alone = changes_of(product.review("dan", ceremony))
-    assert "This machine has no copy of 1.0 to compare with: name one with --before" in alone
+    assert "This machine has no copy of 1.0: all counts as new, or use --before" in alone
     assert ("stealer 1",) in changes_of(product.review("dan", ceremony, before=(before,))).values()
     before.write_bytes(npm_package("1.0", stealer="1"))
     with refuses("usage.arguments", match="which was approved last"):

@@ -62,5 +62,6 @@ def test_an_image_that_was_not_compared_is_never_calm(tmp_path: Path, registry: 
     assert unread.text == "This agent did not look into the image"
     registry.manifests = {place: each for place, each in registry.manifests.items() if place[1] != "1.0"}
     del registry.manifests["widget", images_of(last)[0].digest]
-    (deleted,) = compare(tmp_path, new, last, Sources())
+    deleted, root, *_ = compare(tmp_path, new, last, Sources())
+    assert root.text == "It runs as root"
     assert deleted.text == "The image of 1.0 could not be fetched to compare with"

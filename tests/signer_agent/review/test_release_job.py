@@ -31,7 +31,7 @@ OLDER = replace(JOB, commit="0" * 40)
 @for_each_row(
     "job, before, last, weight, text",
     [
-        (JOB, [], "", Weight.RECORD, "This job will publish it, says ci"),
+        (JOB, [], "", Weight.QUESTION, "This job will publish it, says ci"),
         (
             JOB,
             [],

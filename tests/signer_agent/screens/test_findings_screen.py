@@ -11,6 +11,7 @@ import pytest
 from quorumseal.terminal import Look, Screen
 from signer_agent.decision.decision_commands import draw_review_and_next
 from signer_agent.review.review import Review
+from tests.stage.archives import entry, tar
 from tests.stage.examined_product import Product, approve_arguments, npm_package, report_tests
 from tests.stage.organisation import Organisation
 
@@ -21,15 +22,14 @@ LOCK_FILE = b"""{"name": "axios", "lockfileVersion": 3, "packages": {
 
 CALM = """\
 ○ axios 1.14.1 waits for your decision: 1 day left
-✓ Nothing unusual found
+? Only known signs of attack were looked for; the rest was not looked into
 
 What is new since 1.14.0, which you approved on 20 Nov
   · 2 files: 2 changed, 0 new, 0 gone; 118 bytes (was 118 bytes)
   · Quorumseal did not judge what the changed code does
 
 What must be checked
-  ✓ tests  40 tests ran, 0 failed, 0 skipped
-    mallory, who asks for this release, gave these reports
+  · tests  mallory reports: 40 tests ran, 0 failed, 0 skipped
   · Others answer for documentation (release)
 
   · 1 file, the same as your own copy: axios-1.14.1.tgz
@@ -118,9 +118,11 @@ def test_failed_tests_are_shown_under_a_policy_that_asks_for_no_check(
 ) -> None:
     monkeypatch.chdir(tmp_path)
     product = Product(Path(), Organisation(products=("axios",)))
-    calm = product.review("alice", product.open("1.0", npm_package("1.0"), tests=report_tests()))
-    assert "✓ Nothing unusual found" in first_screen(calm)
-    failing = product.review("alice", product.open("1.1", npm_package("1.1"), tests=report_tests("retries")))
+    calm = product.review("alice", product.open("1.0", tar(entry("notes", b"1")), tests=report_tests()))
+    assert "\n? Only known signs" in first_screen(calm)
+    failing = product.review(
+        "alice", product.open("1.1", tar(entry("notes", b"2")), tests=report_tests("retries"))
+    )
     shown = first_screen(failing)
     assert "! Ask before you sign: 1 thing to explain" in shown
     assert "  ! tests  40 tests ran, 1 failed, 0 skipped\n  │ failed: retries" in shown

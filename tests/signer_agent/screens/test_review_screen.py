@@ -203,7 +203,7 @@ def test_a_file_that_only_the_requester_serves_is_named_and_marked(
         out, style = StringIO(), Look(width=150)
         draw(Screen(out, StringIO(), look=style, err_look=style), review, desk.draft(review, choice))
         before, _, after = out.getvalue().partition("✓ widget.tar.gz")
-        assert f"  │ {tmp_path.as_uri()}\n  ! install.sh  {digest_of(b'rm -rf /')}\n" in before
+        assert f"  │ {tmp_path.as_uri()}\n  ? install.sh  {digest_of(b'rm -rf /')}\n" in before
         assert "Fetched from where mallory says, and the digest matches; you have no copy:" in before
         assert ("without a copy of your own: install.sh" in after) is (choice is Choice.APPROVAL)
 

@@ -14,6 +14,7 @@ import pytest
 
 from coordinator.operator.try_command import _Exercise, _product, _version, run_try
 from quorumseal.refusal import FileError
+from tests.stage.examined_product import npm_package
 from tests.stage.small_image import small_image
 from tests.stage.small_registry import small_registry
 from tests.stage.table import for_each_row
@@ -44,6 +45,14 @@ def test_yes_asks_no_question_at_a_terminal(tmp_path: Path) -> None:
     tried = Terminal(["try", "--yes", "--keep", str(tmp_path / "kept")])
     tried.until(shows("With Quorumseal, which checks the whole quorum"))
     assert tried.end() == 0
+
+
+@pytest.mark.slow
+def test_yes_releases_a_file_with_an_install_script_and_shows_the_alarm(tmp_path: Path) -> None:
+    (tmp_path / "axios-1.0.tgz").write_bytes(npm_package("1.0", "node setup.js"))
+    tried = run(*TRY, "axios-1.0.tgz", "--yes", "--keep", "kept", folder=tmp_path)
+    assert tried.stdout.startswith("✓ axios 1.0 is released, as an exercise"), tried.stderr
+    assert tried.stderr.count("✗ Do not sign yet") == 3
 
 
 def _playing(folder: Path) -> Terminal:

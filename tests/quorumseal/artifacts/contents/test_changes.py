@@ -288,10 +288,25 @@ def test_what_could_not_be_seen_is_a_danger_even_in_a_first_release(hidden: Inve
     assert find_changes(None, hidden)[0].weight is Weight.DANGER
 
 
-def test_a_first_release_says_calmly_what_runs_by_itself() -> None:
-    changes = find_changes(None, npm(scripts={"postinstall": "node build.js"}))
-    assert changes[0].names == ("postinstall: node build.js",)
-    assert {change.weight for change in changes} == {Weight.RECORD}
+def test_without_a_release_before_everything_is_new() -> None:
+    worst, *_ = find_changes(None, npm(scripts={"postinstall": "node build.js"}))
+    assert (worst.weight, worst.names) == (Weight.DANGER, ("postinstall: node build.js",))
+    assert find_changes(None, contents({}, Format.IMAGE))[0].text == "It runs as root"
+
+
+def test_a_package_that_moves_to_a_git_host_is_a_danger() -> None:
+    moved = npm(dependencies={"left-pad": "git@evil.example:x"})
+    assert find_changes(npm(), moved)[0].weight is Weight.DANGER
+
+
+@for_each_row("name, format_", [("helper.node", Format.ARCHIVE), ("widget.dmg", Format.FILE)])
+def test_a_replaced_program_is_named_as_not_looked_into(name: str, format_: Format) -> None:
+    old, new = (
+        contents({name: ContainedFile(size=9, digest=digest, is_program=format_ is Format.ARCHIVE)}, format_)
+        for digest in "ab"
+    )
+    found = {change.text: change.names for change in find_changes(old, new)}
+    assert found["New or changed, and not looked into"] == (name,)
 
 
 def test_a_lock_file_tells_that_a_new_package_runs_a_command() -> None:

@@ -40,16 +40,18 @@ def test_the_screen_begins_with_the_answer_and_names_what_runs_next(
     assert name == "  │ postinstall: node bundle.js"
 
 
-def test_a_calm_release_and_a_first_one_need_no_explanation(
+def test_a_calm_release_is_not_cleared_and_a_first_one_is_all_new(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     old = pack(tmp_path / "old.tgz", {"package.json": MANIFEST, "index.js": "1"})
     new = pack(tmp_path / "new.tgz", {"package.json": MANIFEST, "index.js": "2"})
     assert main(["compare", old, new, "--json"]) == 0
     assert json.loads(capsys.readouterr().out)["needs_explanation"] is False
+    assert main(["compare", old, new]) == 0
+    assert capsys.readouterr().out.startswith("? Only known signs of attack were looked for")
     first = pack(tmp_path / "first.tgz", {"package.json": WORM})
-    assert main(["compare", first]) == 0
-    assert "· It runs something by itself" in capsys.readouterr().out
+    assert main(["compare", first]) == 12
+    assert "✗ It now runs something by itself" in capsys.readouterr().out
 
 
 def test_no_command_is_cut_silently_or_moves_the_answer_off_the_screen(

@@ -16,7 +16,7 @@ NEW = replace(npm({"é.js": "1"}, scripts={"postinstall": "node \ud800.js"}), di
 def test_the_process_finds_what_is_new_in_each_pair() -> None:
     source = {"index.js": "00"}
     first, changed = compare_inventories([(None, OLD), (OLD, NEW)], source=source)
-    assert first == find_changes(None, OLD)
+    assert first == find_changes(None, OLD, source=source)
     assert [change.text for change in changed] == [
         change.text for change in find_changes(OLD, NEW, source=source)
     ]

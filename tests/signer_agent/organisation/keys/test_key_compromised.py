@@ -111,9 +111,14 @@ def test_the_other_signers_approve_again_and_the_new_bundle_is_valid(
 def _approve_by_grid(office: Office, run: Run, capsys: Capture) -> None:
     """Let four people approve all that wait."""
     code, rows = run("bob", "approve", "--re-approvals", "--yes")
+    assert (code, rows[0]["refused"]["code"]) == (8, "decision.warnings"), "he has no copy to look into"
+    (copies := office.folder / "copies" / "widget@1.0").mkdir(parents=True)
+    (copies / office.artifact.name).write_bytes(office.artifact.read_bytes())
+    approve = ["approve", "--re-approvals", "--yes", "--artifacts", str(copies.parent)]
+    code, rows = run("bob", *approve)
     assert (code, [(row["release"], row["refused"]) for row in rows]) == (0, [("widget@1.0", None)])
     for person in ("erin", "carol", "dan"):
-        assert main(["approve", "--re-approvals", "--yes", *office.home(person)]) == 0
+        assert main([*approve, *office.home(person)]) == 0
     assert "1 of 1 approvals are in the log" in capsys.readouterr().out
 
 
