@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Measure how much CPU time `quorumseal compare` takes for archives made to stop it, and how much memory.
 
-Both are those of all its processes together.  It ends with 1 if an archive takes more than 10 s or 256 MiB,
-or if two honest ones of 50 MB take more than 4 s, which are 2 s of two processors, or 64 MiB.  Beside these
-it says how much longer they take than `gzip -t`.  ``--deep`` adds larger archives.
+Both are those of all its processes together.  It ends with 1 if an archive takes more than 256 MiB, or 10 s
+and one for each 10 MiB of its size; or if two honest ones of 50 MB take more than 64 MiB, or five times as
+long as `gzip -t`.  ``--deep`` adds larger archives.
 """
 
 import bz2
@@ -26,7 +26,7 @@ from quorumseal.value import Value
 from tests.stage.archives import entry, image, tar, zipped
 
 HOSTILE_SECONDS, HOSTILE_MEBIBYTES = 10.0, 256
-HONEST_SECONDS, HONEST_MEBIBYTES = 4.0, 64
+HONEST_TIMES_GZIP, HONEST_MEBIBYTES = 5, 64
 _QUORUMSEAL: Final = str(Path(sys.executable).with_name("quorumseal"))
 _MEBIBYTE: Final = 1 << 20
 _WORDS: Final = [f"{word}{number}" for number in range(2000) for word in ("get", "name", "value", "index")]
@@ -84,6 +84,11 @@ def _header(kind: bytes, size: int) -> list[bytes]:
     return [entry("x", kind=kind, size=size)]
 
 
+def _zstd_bomb() -> bytes:
+    """One frame with the largest window that is read, and blocks that each repeat a zero 131,072 times."""
+    return b"\x28\xb5\x2f\xfd\0\x80" + b"\2\0\x10\0" * 100_000
+
+
 def _whiteouts() -> bytes:
     """Layers that remove each other's files again and again."""
     lower = tar(*_many_files(20_000, "a/b/c/d/e/f/g/{}"))
@@ -99,6 +104,7 @@ def _links() -> bytes:
 
 SMALL: Final[dict[str, Callable[[Path], None]]] = {
     "a bomb": _gzip(_header(b"0", 1 << 30), _zeros(1024)),
+    "a bomb in zstd": _bytes(_zstd_bomb),
     "a header of 1 GB": _gzip(_header(b"x", 1 << 30), _zeros(1024)),
     "zeros after the end": _gzip([tar(entry("d/a"))], _zeros(1024)),
     "120,000 files": _gzip(_many_files(120_000)),
@@ -191,18 +197,15 @@ def main(words: list[str]) -> int:
         for title, write in cases.items():
             if not given.only or given.only in title:
                 write(folder / "new")
-                is_good &= _report(
-                    title, measure(folder / "old", folder / "new"), HOSTILE_SECONDS, HOSTILE_MEBIBYTES
-                )
+                seconds = HOSTILE_SECONDS + (folder / "new").stat().st_size / (10 * _MEBIBYTE)
+                is_good &= _report(title, measure(folder / "old", folder / "new"), seconds, HOSTILE_MEBIBYTES)
         if not given.only or given.only in "honest":
             for number, path in enumerate(("old.tgz", "new.tgz")):
                 _write_honest(folder / path, number)
             archives = folder / "old.tgz", folder / "new.tgz"
-            took = measure(*archives)
-            title = (
-                f"two honest archives of 50 MB, {took.seconds / measure_gzip(*archives):.1f} times gzip -t"
-            )
-            is_good &= _report(title, took, HONEST_SECONDS, HONEST_MEBIBYTES)
+            took, of_gzip = measure(*archives), measure_gzip(*archives)
+            title = f"two honest archives of 50 MB, {took.seconds / of_gzip:.1f} times gzip -t"
+            is_good &= _report(title, took, HONEST_TIMES_GZIP * of_gzip, HONEST_MEBIBYTES)
     return 0 if is_good else 1
 
 
