@@ -42,6 +42,16 @@ def with_checksum(header: bytes) -> bytes:
     return blank[:148] + b"%06o\0 " % sum(blank) + blank[156:] + header[512:]
 
 
+def with_field(header: bytes, at: int, data: bytes) -> bytes:
+    return with_checksum(header[:at] + data + header[at + len(data) :])
+
+
+def record(key: bytes, value: bytes) -> bytes:
+    """Return one record of a pax header, which begins with its own length."""
+    rest = b" %s=%s\n" % (key, value)
+    return b"%d%s" % (len(rest) + len(str(len(rest) + len(str(len(rest))))), rest)
+
+
 def tgz(*entries: bytes) -> bytes:
     return gzip.compress(tar(*entries), 1, mtime=0)
 

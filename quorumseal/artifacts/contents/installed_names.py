@@ -65,4 +65,4 @@ def is_misleading(name: str) -> bool:
 def without_version(file_name: str) -> str:
     """Return the name of an artifact that is one plain file, the same for each version."""
     name = file_name.encode(errors="backslashreplace").decode()  # of any bytes that a folder takes
-    return _VERSION.sub("", re.sub(r"\.(gz|bz2|xz)$", "", name)) or name
+    return _VERSION.sub("", re.sub(r"\.(gz|bz2|xz|zst)$", "", name)) or name

@@ -21,13 +21,22 @@ from quorumseal.artifacts.contents.installed_names import (
 )
 from quorumseal.artifacts.contents.inventory import ContainedFile, Format, Inventory
 from quorumseal.artifacts.contents.tar_archive import BLOCK, is_tar, read_tar
-from quorumseal.artifacts.contents.unpacking import Budget, Stream, UnreadableError, read_part, unpack
+from quorumseal.artifacts.contents.unpacking import (
+    Budget,
+    Stream,
+    UnreadableError,
+    find_packing,
+    load_zstd,
+    read_part,
+    unpack,
+)
 from quorumseal.artifacts.contents.written_inventory import MAX_WRITTEN_BYTES, write_inventory
 from quorumseal.artifacts.contents.zip_archive import holds_zip, read_zip
 from quorumseal.cli.confinement import confine
 
 MAX_MEMORY_BYTES: Final = 256 << 20
 _ZIP_SUFFIXES: Final = (".whl", ".jar", ".zip", ".war", ".ear", ".aar", ".apk", ".nupkg", ".vsix", ".egg")
+_NPM_SUFFIXES: Final = (".tgz", ".tar.gz", ".tar")
 _OTHER_ARCHIVES: Final = {
     b"\xed\xab\xee\xdb": "an RPM package",
     b"7z\xbc\xaf'\x1c": "a 7z archive",
@@ -51,6 +60,7 @@ def main() -> None:
 def confine_reader(seconds: float) -> None:
     """Let this process do no more than reading an artifact needs."""
     codecs.lookup("cp437")  # for names in zips: afterwards, Python can open no module
+    load_zstd()
     confine(memory_bytes=MAX_MEMORY_BYTES, cpu_seconds=ceil(seconds) + 2, answer_bytes=MAX_WRITTEN_BYTES)
 
 
@@ -68,6 +78,7 @@ def read_artifact(descriptor: int, name: str, seconds: float, *, with_git_digest
     found = start(Format.FILE)
     try:
         head = os.pread(descriptor, BLOCK, 0)
+        _check_name_fits(name, head, open_unpacked())
         if _is_zip(head, name):
             found = start(Format.ZIP)
             read_zip(descriptor, size, found)
@@ -98,6 +109,16 @@ def read_artifact(descriptor: int, name: str, seconds: float, *, with_git_digest
     except Exception:  # an attacker may think of more than this program does
         found.incomplete = "it is damaged"
     return _name_as_installed(found)
+
+
+def _check_name_fits(name: str, head: bytes, unpacked: Iterator[bytes]) -> None:
+    """Refuse another format than the name says: npm looks for headers in anything, dpkg has old forms."""
+    fits = head.startswith(DEB_MAGIC) or not name.lower().endswith(".deb")
+    if name.lower().endswith(_NPM_SUFFIXES):
+        is_other = _is_zip(head, name) or head.startswith(DEB_MAGIC) or find_packing(head) not in ("", ".gz")
+        fits = not is_other and is_tar(Stream(unpacked).peek(BLOCK))
+    if not fits:
+        raise UnreadableError("it is not what its name says, so that installers may see other files")
 
 
 def _is_zip(head: bytes, name: str) -> bool:
@@ -136,6 +157,8 @@ def _name_as_installed(found: Collection) -> Inventory:
         if name in found.texts:
             texts[installed] = found.texts[name]
     duplicates = {names.get(each, each) for each in found.duplicates}
+    # Also in the folder that is dropped: a line's end there hides a file from the patterns of names.
+    misleading = {new if is_misleading(new) else old for old, new in names.items() if is_misleading(old)}
     return Inventory(
         digest="",
         format=found.format,
@@ -146,7 +169,7 @@ def _name_as_installed(found: Collection) -> Inventory:
         settings=found.settings,
         outside=tuple(sorted(found.outside)),
         duplicates=tuple(sorted(duplicates | find_twins(files, texts))),
-        misleading=tuple(sorted(filter(is_misleading, files))),
+        misleading=tuple(sorted(misleading)),
         unread=tuple(sorted({names.get(each, each) for each in found.unread})),
         incomplete=found.incomplete,
     )

@@ -1,24 +1,47 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Reads tar archives more strictly than installers: where they differ, it says so instead of choosing.
+"""Reads a plain subset of tar, which usual programs write and all installers read alike; refuses the rest.
 
-Python's own reader keeps every header, follows offsets backwards, and takes 30 s for a million files.
+npm skips a header that it dislikes, and takes the file's bytes for the next headers.  Python stops there.
+Python's own reader also keeps every header, follows offsets backwards, and takes 30 s for a million files.
 """
 
 import re
+import struct
 from collections.abc import Iterator, Mapping
+from posixpath import dirname
 from typing import Final
 
 from quorumseal.artifacts.contents.collection import Collection
+from quorumseal.artifacts.contents.deciding_files import decides_what_runs
 from quorumseal.artifacts.contents.unpacking import Stream, UnreadableError
-from quorumseal.value import Value
+from quorumseal.value import Value, replace
 
 BLOCK: Final = 512
 _MAX_HEADER_BYTES: Final = 1 << 20
 _SET_UID, _SET_GID, _GROUP_RUNS = 0o4000, 0o2000, 0o010
-_FILES, _HARD_LINK, _SYMBOLIC_LINK, _FOLDER = b"0\x007", b"1", b"2", b"5"
+_FILES, _HARD_LINK, _SYMBOLIC_LINK, _FOLDER = (b"0", b"\0"), b"1", b"2", b"5"
 _DEVICES: Final = {b"3": "a device", b"4": "a device", b"6": "a pipe"}
-_RECORD: Final = re.compile(rb"(\d{1,7}) ([^=]+)=", re.DOTALL)
+_LONG_NAMES: Final = {b"L": b"path", b"K": b"linkpath"}
+_PAX, _PAX_FOR_ALL = b"x", b"g"
+_HEADER: Final = struct.Struct("100s8s8s8s12s12s8sc100s8s64x8s8s155s12s")
+_POSIX, _GNU, _OLDEST = b"ustar\x0000", b"ustar  \0", bytes(8)
+_NUMBER: Final = re.compile(rb" *([0-7]+)[ \0]*|\0+|\x80\0+(.{6})", re.DOTALL)
+"""Octal, or binary and small enough for JavaScript."""
+_CHECKSUM: Final = re.compile(rb" *([0-7]+)[ \0]+")
+_RECORD_LENGTH: Final = re.compile(rb"([1-9]\d{0,6}) ")
+_RECORD: Final = re.compile(
+    rb"""(?: (?:path|linkpath)=[^\0\n]+
+    | (?:size|uid|gid|SCHILY\.(?:dev|ino|nlink))=\d{1,20}
+    | (?:[acm]time|LIBARCHIVE\.creationtime)=-?\d{1,20}(?:\.\d{1,20})?
+    | (?:[ug]name|comment|SCHILY\.fflags|APK-TOOLS\.checksum\.SHA1)=[^\0\n]*
+    # Attributes are binary.  npm takes each line for a record, so no word may follow the end of a line.
+    | (?:SCHILY|LIBARCHIVE)\.xattr\.[^=\0\n]+=[^\n]*+(?!.*[a-z]{3}).*
+    )\n""",
+    re.VERBOSE | re.DOTALL,
+)
 _CAPABILITY: Final = b"SCHILY.xattr.security.capability"
+_ROOT_IN_FOLDER: Final = re.compile(rb"[^/]*/(?://|/?\\|/?[A-Za-z]:(?!:))")
+_NOT_PLAIN: Final = "it has an entry that installers read differently"
 
 
 class TarEntry(Value):
@@ -29,7 +52,9 @@ class TarEntry(Value):
     size: int
     mode: int
     link: bytes
-    has_capabilities: bool
+    has_capabilities: bool = False
+    short_name: bytes = b""
+    """The name in the header itself, if npm may take it: it can lose a pax name that is not ASCII."""
 
     @property
     def is_file(self) -> bool:
@@ -52,38 +77,61 @@ def is_tar(head: bytes) -> bool:
 
 
 def _has_checksum(block: bytes) -> bool:
-    try:
-        return _number(block[148:156]) == sum(block) - sum(block[148:156]) + 8 * 32
-    except UnreadableError:
-        return False
+    said = _CHECKSUM.fullmatch(block[148:156])
+    return said is not None and int(said[1], 8) == sum(block) - sum(block[148:156]) + 8 * 32
+
+
+def _check_plain(is_plain: object) -> None:
+    if not is_plain:
+        raise UnreadableError(_NOT_PLAIN)
 
 
 def _number(field: bytes) -> int:
-    if field[0] & 0x80:
-        if field[0] != 0x80:
-            raise UnreadableError("its index points backwards")
-        return int.from_bytes(field[1:])
-    digits = field.partition(b"\0")[0].strip()
-    if not digits:
-        return 0
-    try:
-        if digits.isdigit():  # else int() would take "-7" and "0_7"
-            return int(digits, 8)
-    except ValueError:
-        pass
-    raise UnreadableError("it is damaged")
+    number = _NUMBER.fullmatch(field)
+    if number is None:
+        raise UnreadableError(_NOT_PLAIN)
+    return int(number[1], 8) if number[1] else int.from_bytes(number[2] or b"")
 
 
 def _text(field: bytes) -> bytes:
-    return field.partition(b"\0")[0]
+    text = field.rstrip(b"\0")
+    _check_plain(b"\0" not in text)
+    return text
 
 
 def read_tar(stream: Stream, found: Collection, *, below: str = "") -> None:
     """Add all files; ``below`` is a folder for them."""
+    begins_with_dot, short_names = set[bool](), set[str]()
     for entry in read_entries(stream):
         name = found.read_name(entry.name)
-        if name and not entry.is_folder:
-            add_entry(stream, found, entry, below + name)
+        if not name or entry.is_folder:
+            continue
+        if not found.in_system:  # npm drops the first folder, even ".", and then what looks like a root
+            begins_with_dot.add(entry.name.startswith(b"./"))
+            _check_plain(len(begins_with_dot) == 1)
+            _check_plain(not any(map(_ROOT_IN_FOLDER.match, (entry.name, entry.short_name))))
+            if entry.short_name:
+                short_names.add(found.read_name(b"folder/" + entry.short_name.partition(b"/")[2]))
+        add_entry(stream, found, entry, below + name)
+    _check_short_names(short_names, found)
+    _check_nothing_behind_links(found)
+
+
+def _check_short_names(short_names: set[str], found: Collection) -> None:
+    """Refuse a file that, under its short name, would replace another or decide what runs."""
+    if short_names:
+        _check_plain(short_names.isdisjoint("folder/" + name.partition("/")[2] for name in found.files))
+        _check_plain(not any(decides_what_runs(name, in_system=False) for name in short_names))
+
+
+def _check_nothing_behind_links(found: Collection) -> None:
+    """Refuse a file whose folder is a link: pip writes it where the link leads, over any other."""
+    links = {name for name, file in found.files.items() if file.link}
+    for folder in set(map(dirname, found.files)) if links else ():
+        found.budget.check_time()
+        while folder:
+            _check_plain(folder not in links)
+            folder = dirname(folder)
 
 
 def add_entry(stream: Stream, found: Collection, entry: TarEntry, name: str) -> None:
@@ -100,27 +148,25 @@ def add_entry(stream: Stream, found: Collection, entry: TarEntry, name: str) -> 
 
 def read_entries(stream: Stream) -> Iterator[TarEntry]:
     """Yield every entry; the caller may read its bytes from the stream, or none."""
-    extended: dict[bytes, bytes] = {}
-    while block := stream.read(BLOCK):
-        if len(block) < BLOCK:
-            raise UnreadableError("it is cut off")
-        if not any(block):
-            _check_nothing_follows(stream)
-            return
-        if not _has_checksum(block):
-            raise UnreadableError("it is damaged")
-        kind, size = block[156:157], _number(block[124:136])
-        if kind in b"xgLKX":
-            more = _read_extended(kind, _read_padded(stream, size))
-            if extended.keys() & more.keys():
-                raise UnreadableError(
-                    "it says two things about one file, and installers differ in which they take"
-                )
-            extended |= more
+    extended, kinds = dict[bytes, bytes](), b""
+    while any(block := stream.read(BLOCK)):
+        header = _read_header(block)
+        if header.kind not in (*_LONG_NAMES, _PAX, _PAX_FOR_ALL):
+            yield from _yield_and_skip(stream, _read_entry(header, extended, is_pax=kinds == _PAX))
+            extended, kinds = {}, b""
             continue
-        entry = _read_entry(block, kind, size, extended)
-        extended = {}
-        yield from _yield_and_skip(stream, entry)
+        if kinds and kinds + header.kind not in (b"LK", b"KL"):
+            raise UnreadableError(
+                "it says two things about one file, and installers differ in which they take"
+            )
+        said = _read_extended(header.kind, _read_padded(stream, header.size))
+        if header.kind == _PAX_FOR_ALL:
+            _check_plain(said.keys() == {b"comment"})  # git names its commit there
+        else:
+            extended, kinds = extended | said, kinds + header.kind
+    if kinds or len(block) % BLOCK:
+        raise UnreadableError("it is cut off")
+    _check_nothing_follows(stream)
 
 
 def _yield_and_skip(stream: Stream, entry: TarEntry) -> Iterator[TarEntry]:
@@ -131,24 +177,43 @@ def _yield_and_skip(stream: Stream, entry: TarEntry) -> Iterator[TarEntry]:
         pass
 
 
-def _read_entry(block: bytes, kind: bytes, size: int, extended: Mapping[bytes, bytes]) -> TarEntry:
-    name, prefix = _text(block[:100]), _text(block[345:500])
-    if prefix and block[257:265] == b"ustar\x0000":
-        name = prefix + b"/" + name
-    name = extended.get(b"path", name)
-    if kind in b"0\0" and name.endswith(b"/"):
-        kind = _FOLDER  # as in the oldest archives
-    if kind not in b"0\x0071234567" or any(each.startswith(b"GNU.sparse") for each in extended):
-        raise UnreadableError("it has an entry that installers read differently")
-    if b"size" in extended and extended[b"size"] != b"%d" % size:
+def _read_header(block: bytes) -> TarEntry:
+    """Return what one block says by itself."""
+    if len(block) < BLOCK:
+        raise UnreadableError("it is cut off")
+    if not _has_checksum(block):
+        raise UnreadableError("it is damaged")
+    name, mode, user, group, size, time, _, kind, link, form, major, minor, prefix, rest = _HEADER.unpack(
+        block
+    )
+    for unused in (user, group, time, major, minor):
+        _number(unused)
+    name, link, prefix = _text(name), _text(link), _text(prefix)
+    _check_plain(name and not any(rest))
+    _check_plain(form == _POSIX or (form in (_GNU, _OLDEST) and not prefix))
+    _check_plain(bool(link) == (kind in (_HARD_LINK, _SYMBOLIC_LINK)))
+    _check_plain(kind != b"\0" or not name.endswith(b"/"))  # for Python a folder, whatever its long name is
+    name = prefix + b"/" + name if prefix else name
+    return TarEntry(name=name, kind=kind, size=_number(size), mode=_number(mode), link=link)
+
+
+def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bool) -> TarEntry:
+    name = extended.get(b"path", header.name)
+    if header.is_file:
+        _check_plain(not name.endswith(b"/"))
+    else:
+        _check_plain(header.kind in (_HARD_LINK, _SYMBOLIC_LINK, _FOLDER, *_DEVICES) and not header.size)
+    if not extended:
+        return header
+    _check_plain(header.link or b"linkpath" not in extended)
+    if b"size" in extended and extended[b"size"] != b"%d" % header.size:
         raise UnreadableError("it says two sizes for one file")
-    return TarEntry(
+    return replace(
+        header,
         name=name,
-        kind=kind,
-        size=size if kind in _FILES else 0,
-        mode=_number(block[100:108]),
-        link=extended.get(b"linkpath", _text(block[157:257])),
+        link=extended.get(b"linkpath", header.link),
         has_capabilities=_CAPABILITY in extended,
+        short_name=header.name if is_pax and not name.isascii() and name != header.name else b"",
     )
 
 
@@ -158,25 +223,24 @@ def _read_padded(stream: Stream, size: int) -> bytes:
     data = stream.read(-(-size // BLOCK) * BLOCK)
     if len(data) < size:
         raise UnreadableError("it is cut off")
+    _check_plain(size and not any(data[size:]))  # Python reads on into the padding
     return data[:size]
 
 
 def _read_extended(kind: bytes, data: bytes) -> dict[bytes, bytes]:
     """Return what a header says about the next entry."""
-    if kind in b"LK":
-        return {b"path" if kind == b"L" else b"linkpath": _text(data)}
-    said = {}
-    while data:
-        match = _RECORD.match(data)
-        length = int(match[1]) if match else 0
-        if not match or length <= match.end() or data[length - 1 : length] != b"\n":
+    if kind in _LONG_NAMES:
+        _check_plain(_text(data) and data.endswith(b"\0"))
+        return {_LONG_NAMES[kind]: _text(data)}
+    said, at = dict[bytes, bytes](), 0
+    while at < len(data):
+        length = _RECORD_LENGTH.match(data, at)
+        if length is None or (at := at + int(length[1])) > len(data):
             raise UnreadableError("it is damaged")
-        said[match[2]] = data[match.end() : length - 1]
-        data = data[length:]
-    if kind == b"g":
-        if said.keys() & {b"path", b"linkpath", b"size"}:
-            raise UnreadableError("it gives all its files one name")
-        return {}
+        record = data[length.end() : at]
+        key, _, value = record[:-1].partition(b"=")
+        _check_plain(_RECORD.fullmatch(record) and key not in said)
+        said[key] = value
     return said
 
 

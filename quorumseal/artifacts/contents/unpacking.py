@@ -4,9 +4,13 @@
 import bz2
 import lzma
 import os
+import sys
 import time
 import zlib
 from collections.abc import Iterator
+from functools import cache
+from importlib import import_module
+from types import ModuleType
 from typing import Final, Protocol
 
 MAX_FILES: Final = 100_000
@@ -19,8 +23,12 @@ MAX_UNPACKED_BYTES: Final = 256 << 20
 """Unpacked, all layers together; beyond it, so many times the packed size:"""
 MAX_UNPACKED_TIMES: Final = 30
 _MAX_XZ_MEMORY: Final = 96 << 20  # the strongest usual setting, xz -9, needs 65 MiB
+_MAX_ZSTD_WINDOW_BITS: Final = 26  # 64 MiB; the strongest usual setting, zstd -19, needs 8
 _CHUNK: Final = 256 << 10
 _MAGIC_BYTES: Final = 6
+_PACKINGS: Final = {b"\x1f\x8b": ".gz", b"BZh": ".bz2", b"\xfd7zXZ": ".xz", b"\x28\xb5\x2f\xfd": ".zst"}
+_ZSTD_NOTE: Final = b"\x50\x2a\x4d\x18"
+"""A frame that zstd skips: podman ends a layer with its index in some."""
 
 
 class UnreadableError(Exception):
@@ -106,29 +114,46 @@ class _Deflate:
         return self._inner.decompress(self._inner.unconsumed_tail + data, max_length)
 
 
-def _decompressor(head: bytes) -> _Decompressor | None:
-    if head.startswith(b"\x1f\x8b"):
+@cache
+def load_zstd() -> ModuleType | None:
+    """Return the module that reads zstd, which is Python's own since 3.14; None if it is not installed."""
+    try:
+        return import_module("compression.zstd" if sys.version_info >= (3, 14) else "backports.zstd")
+    except ImportError:
+        return None
+
+
+def find_packing(head: bytes) -> str:
+    """Return the usual ending of a file that begins so, such as ``.gz``; empty if it is not packed."""
+    return next((ending for magic, ending in _PACKINGS.items() if head.startswith(magic)), "")
+
+
+def _decompressor(packing: str) -> _Decompressor:
+    if packing == ".gz":
         return _Deflate(31)
-    if head.startswith(b"BZh"):
+    if packing == ".bz2":
         return bz2.BZ2Decompressor()
-    if head.startswith(b"\xfd7zXZ"):
+    if packing == ".xz":
         return lzma.LZMADecompressor(lzma.FORMAT_XZ, _MAX_XZ_MEMORY)
-    if head.startswith(b"\x28\xb5\x2f\xfd"):
-        raise UnreadableError("it is packed with zstd, which this program does not read yet")
-    return None
+    if (zstd := load_zstd()) is None:
+        raise UnreadableError("it is packed with zstd; to read that, install quorumseal[agent]")
+    limits = {zstd.DecompressionParameter.window_log_max: _MAX_ZSTD_WINDOW_BITS}
+    decompressor: _Decompressor = zstd.ZstdDecompressor(options=limits)
+    return decompressor
 
 
 def unpack(packed: Iterator[bytes], budget: Budget) -> Iterator[bytes]:
-    """Yield what is packed with gzip, bzip2 or xz; anything else as it is."""
+    """Yield what is packed with gzip, bzip2, xz or zstd; anything else as it is."""
     data = next(packed, b"")
-    decompressor = _decompressor(data)
-    if decompressor is None:
+    packing = find_packing(data)
+    if not packing:
         while data:
             budget.spend(len(data))
             yield data
             data = next(packed, b"")
         return
     while True:
+        decompressor = _decompressor(packing)
         yield from inflate(decompressor, data, packed, budget)
         data = decompressor.unused_data.lstrip(b"\0")
         while len(data) < _MAGIC_BYTES and (more := next(packed, b"")):
@@ -136,10 +161,8 @@ def unpack(packed: Iterator[bytes], budget: Budget) -> Iterator[bytes]:
         if not data:
             return
         # Some installers read on here, some stop, and pip may take the whole for a zip.
-        following = _decompressor(data)
-        if following is None:
+        if packing != (".zst" if data.startswith(_ZSTD_NOTE) else find_packing(data)):
             raise UnreadableError("something else follows its end")
-        decompressor = following
 
 
 def inflate(

@@ -3,7 +3,8 @@
 
 A zip lists its files twice: before each one, and at its end.  pip and Java read the end, uv and browsers the
 front.  An attacker can let them see different files, so both lists must agree here, with nothing between.
-A program may stand in front of the first file, as in a jar that starts itself.
+A program may stand in front of the first file, as in a jar that starts itself; and an Android app has its
+signatures behind the last.
 """
 
 import struct
@@ -23,6 +24,9 @@ _LOCAL: Final = struct.Struct("<4s5H3L2H")
 _MAX_COMMENT_BYTES: Final = 0xFFFF
 _MAX_LIST_BYTES: Final = 24 << 20
 _MAX_DESCRIPTOR_BYTES: Final = 24
+_SIGNING_BLOCK_END: Final = struct.Struct("<Q16s")
+_MAX_SIGNING_BLOCK_BYTES: Final = 1 << 20
+_PAGE_BYTES: Final = 4096
 _ENCRYPTED, _HAS_DESCRIPTOR, _UTF_8 = 0x1, 0x8, 0x800
 _STORED, _DEFLATED = 0, 8
 _MAX_32, _MAX_16 = 0xFFFFFFFF, 0xFFFF
@@ -74,14 +78,31 @@ def holds_zip(descriptor: int, size: int) -> bool:
 def read_zip(descriptor: int, size: int, found: Collection) -> None:
     """Add all files."""
     members = sorted(_list_members(descriptor, size), key=lambda each: each.start)
-    *starts, end = [each.start for each in members] + [_find_list(descriptor, size)[0]]
-    _add_program_in_front(descriptor, (*starts, end)[0], found)
-    ends = [*starts[1:], end]
-    for member, end in zip(members, ends, strict=True):
-        data_start = _check_local_header(descriptor, member, end)
+    end, padding = _find_signing_block(descriptor, _find_list(descriptor, size)[0])
+    starts = [*(each.start for each in members), end]
+    _add_program_in_front(descriptor, starts[0], found)
+    for member, end in zip(members, starts[1:], strict=True):
+        data_start = _check_local_header(descriptor, member, end, padding if member is members[-1] else 0)
         name = found.read_name(member.name.partition("\0")[0])  # Python stops there
         if name and not member.name.endswith("/"):
             _add_member(descriptor, member, data_start, found, name)
+
+
+def _find_signing_block(descriptor: int, end: int) -> tuple[int, int]:
+    """Return where an app's signatures begin, and how many zeros stand before them; else ``end`` and 0.
+
+    A block with the header of a file in it is none: some installers search for the next header.
+    """
+    tail = pread(descriptor, _SIGNING_BLOCK_END.size, max(0, end - _SIGNING_BLOCK_END.size))
+    length, magic = _SIGNING_BLOCK_END.unpack(tail.ljust(_SIGNING_BLOCK_END.size))
+    start = end - length - 8  # the length stands at both ends, and does not count the first
+    if magic != b"APK Sig Block 42" or start < 0 or not len(tail) <= length <= _MAX_SIGNING_BLOCK_BYTES:
+        return end, 0
+    block = pread(descriptor, end - start, start)
+    if block[:8] != tail[:8] or b"PK\3\4" in block:
+        return end, 0
+    before = pread(descriptor, min(start, _PAGE_BYTES), max(0, start - _PAGE_BYTES))
+    return start, len(before) - len(before.rstrip(b"\0"))
 
 
 def _add_program_in_front(descriptor: int, size: int, found: Collection) -> None:
@@ -180,7 +201,7 @@ def _split_extra(extra: bytes) -> Iterator[tuple[int, bytes]]:
         extra = extra[4 + length :]
 
 
-def _check_local_header(descriptor: int, member: Member, end: int) -> int:
+def _check_local_header(descriptor: int, member: Member, end: int, padding: int) -> int:
     """Return where a file's bytes begin; refuse a header that says something else than the list."""
     header = pread(descriptor, _LOCAL.size + len(member.raw_name), member.start)
     if len(header) < _LOCAL.size or not header.startswith(b"PK\3\4"):
@@ -194,7 +215,7 @@ def _check_local_header(descriptor: int, member: Member, end: int) -> int:
         or name_length != len(member.raw_name)
         or method != member.method
         or not (says_sizes or (packed, size) == (member.packed_size, member.size))
-        or not 0 <= gap <= (_MAX_DESCRIPTOR_BYTES if flags & _HAS_DESCRIPTOR else 0)
+        or not 0 <= gap <= padding + (_MAX_DESCRIPTOR_BYTES if flags & _HAS_DESCRIPTOR else 0)
     ):
         raise UnreadableError(_DISAGREE)
     return start

@@ -31,7 +31,7 @@ _SETUP_REQUIRES: Final = re.compile(r"(?:install|setup)_requires[ \t]*=[ \t]*[\[
 # As Python's reader of mails does, which pip uses: in any case, in several lines, with any line end.
 _REQUIRES: Final = re.compile(r"^Requires-Dist:(.*(?:\n[ \t].*)*)", re.MULTILINE | re.IGNORECASE)
 _LINE_END: Final = re.compile(r"\r\n?")
-_QUOTED: Final = re.compile(r"\"[^\"]*\"|'[^']*'")
+_FOR_EXTRA: Final = re.compile(r"[^;@]*;(?!.*\bor\b)(?:.* and)? ?extra ?== ?([\"'])[A-Za-z0-9][\w.-]*\1")
 _REQUIREMENT: Final = re.compile(r"^([\w.-]+)\s*(?:\[[^\]]*\])?(.*)")
 _WHEEL_ROOT: Final = re.compile(r"^[^/]+\.data/(?:purelib|platlib|data/lib/python[^/]+(?:/site-packages)?)/")
 _SCRIPT: Final = re.compile(r"[^/]+\.data/(?:scripts|data/(?:bin|Scripts))/")
@@ -50,7 +50,7 @@ def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
         text = inventory.texts.get(name, "")
         if _AT_START.fullmatch(name) or (name.endswith(".pth") and _IMPORT_LINE.search(text)):
             yield Autostart(place=name, when="whenever Python starts", command=text.strip())
-    if "PKG-INFO" in inventory.files and (source := inventory.texts.get("setup.py")) is not None:
+    if (source := inventory.texts.get("setup.py")) is not None:
         script = "\n".join(sorted(filter(None, map("".join, _RISKY.findall(source)))))
         yield Autostart(place="setup.py", when=_FROM_SOURCE, script=script)
     yield from _find_build_hooks(inventory)
@@ -79,28 +79,25 @@ def find_needed_packages(inventory: Inventory) -> dict[str, str]:
         for name, text in inventory.texts.items()
         if _METADATA.fullmatch(name)
         for line in _REQUIRES.findall(_LINE_END.sub("\n", text).partition("\n\n")[0])
-        if not _is_extra(line)
     ]
-    if "PKG-INFO" in inventory.files:  # pip asks the build what it needs, not this file
-        project = _read_project(inventory)
-        for value in (
-            as_object(project.get("build-system")).get("requires"),
-            as_object(project.get("project")).get("dependencies"),
-        ):
-            lines += _list_texts(value)
-        for block in _SETTINGS_REQUIRE.findall(inventory.texts.get("setup.cfg", "")):
-            lines += block.splitlines()
-        for block in _SETUP_REQUIRES.findall(inventory.texts.get("setup.py", "")):
-            lines += re.findall(r"[\"']([^\"']+)", block)
+    project = _read_project(inventory)  # pip asks the build what it needs, with or without PKG-INFO
+    for value in (
+        as_object(project.get("build-system")).get("requires"),
+        as_object(project.get("project")).get("dependencies"),
+    ):
+        lines += _list_texts(value)
+    for block in _SETTINGS_REQUIRE.findall(inventory.texts.get("setup.cfg", "")):
+        lines += block.splitlines()
+    for block in _SETUP_REQUIRES.findall(inventory.texts.get("setup.py", "")):
+        lines += re.findall(r"[\"']([^\"']+)", block)
     found = list(filter(None, (_REQUIREMENT.match(line.strip()) for line in lines)))
     found.sort(key=lambda each: "@" in each[2])  # of two lines about one package, pip obeys an address
-    return {re.sub(r"[-_.]+", "-", each[1]).lower(): each[2].strip(" ()") for each in found}
+    return {_name_requirement(each[1], each[2]): each[2].strip(" ()") for each in found}
 
 
-def _is_extra(requirement: str) -> bool:
-    """Return whether pip fetches a package only for a person who asks for an extra."""
-    condition = _QUOTED.sub("''", requirement.partition(";")[2])
-    return all(re.search(r"\bextra\s*==", part) for part in re.split(r"\bor\b", condition))
+def _name_requirement(name: str, rest: str) -> str:
+    """Name apart what is plainly for an extra, so that it is new again once everybody gets it."""
+    return re.sub(r"[-_.]+", "-", name).lower() + (" (optional)" if _FOR_EXTRA.fullmatch(rest) else "")
 
 
 def _read_project(inventory: Inventory) -> dict[str, object]:
@@ -121,8 +118,6 @@ def _list_texts(value: object) -> list[str]:
 
 def _find_build_hooks(inventory: Inventory) -> Iterator[Autostart]:
     """Yield the settings by which a build runs code of the source distribution, besides its setup.py."""
-    if "PKG-INFO" not in inventory.files:
-        return
     project = _read_project(inventory)
     build = as_object(project.get("build-system"))
     if folder := " ".join(_list_texts(build.get("backend-path"))):

@@ -105,6 +105,7 @@ PROCESSOR = "javax.annotation.processing.Processor"
 OPTIONAL = {"plain-crypto-js": {"optional": True}}
 SPY = "Requires-Dist: idna @ https://x.example"
 GYP, CONTROL, PASSWD = "binding.gyp", "DEBIAN/control", "etc/passwd"
+FOR_EXTRA = 'Requires-Dist: spy; extra == "test"'
 ALWAYS = "python_version > '3' or extra == 'x'"
 BACKEND = '[build-system]\nbuild-backend = "spy"\nbackend-path = ["."]'
 
@@ -164,6 +165,13 @@ ATTACKS = (
     ("a part of Python", wheel(), wheel({"widget.data/data/lib/python3.11/json.py": "1"}), "json.py"),
     ("a need in small letters", wheel(), wheel(requires="requires-dist: spy"), "spy"),
     ("a need on two lines", wheel(), wheel(requires="Requires-Dist:\n spy"), "spy"),
+    ("a need of an extra", wheel(), wheel(requires=FOR_EXTRA), "spy"),
+    (
+        "an extra that all now get",
+        wheel(requires=FOR_EXTRA),
+        wheel(requires=FOR_EXTRA.replace("test", "")),
+        "spy",
+    ),
     ("a need that seems an extra", wheel(), wheel(requires=f"Requires-Dist: spy; {ALWAYS}"), "spy"),
     ("a need of the build", sdist(), sdist(**{"setup.cfg": "install_requires =\n  spy"}), "spy"),
     ("a need of the project", sdist(), sdist(pyproject='project.dependencies = ["spy"]'), "spy"),
@@ -248,7 +256,6 @@ HONEST = (
         npm({"a-1f0c2a7b.js": UNREADABLE}),
         npm({"a-9e8d7c6b.js": UNREADABLE}),
     ),
-    ("an optional dependency", wheel(), wheel(requires='Requires-Dist: pytest; extra == "test"')),
     (
         "another version of a library",
         deb(),

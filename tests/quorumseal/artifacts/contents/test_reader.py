@@ -66,6 +66,20 @@ def _with_link(name: str, target: str) -> bytes:
     return packed.getvalue()
 
 
+def _signed(app: bytes, signature: bytes, padding: bytes = b"") -> bytes:
+    """Return a zip with Android's signing block before its list of files."""
+    pair = struct.pack("<QL", 4 + len(signature), 0x7109871A) + signature
+    length = struct.pack("<Q", len(pair) + 24)
+    block, at = padding + length + pair + length + b"APK Sig Block 42", app.index(b"PK\1\2")
+    return app[:at] + block + app[at:-6] + struct.pack("<LH", at + len(block), 0)
+
+
+def zstd(data: bytes) -> bytes:
+    module = unpacking.load_zstd()
+    assert module
+    return bytes(module.compress(data))
+
+
 BASE = tar(
     entry("bin", kind=tarfile.SYMTYPE, link="usr/bin"),
     entry("usr/bin/python", "old"),
@@ -96,6 +110,12 @@ DEB = deb(
     ("control.tar.gz", tgz(entry("./control", CONTROL))),
     ("data.tar.xz", lzma.compress(tar(entry("./usr/bin/w", ELF)))),
 )
+ZSTD_DEB = deb(
+    ("control.tar.zst", zstd(tar(entry("./control", CONTROL)))),
+    ("data.tar.zst", zstd(tar(entry("./usr/bin/w", ELF)))),
+)
+INDEX = b"\x50\x2a\x4d\x18\5\0\0\0index"
+"""A frame that zstd skips."""
 
 
 @for_each_row(
@@ -109,6 +129,10 @@ DEB = deb(
         ("w-1.0-py3-none-any.whl", zipped(WHEEL_FILES), ZIP, f"{METADATA} w.pth w/a.py", f"{METADATA} w.pth"),
         ("w.jar", zipped({JAVA: "x", "W.class": ""}), ZIP, f"{JAVA} W.class", JAVA),
         ("w.deb", DEB, Format.DEBIAN, "DEBIAN/control usr/bin/w", "DEBIAN/control"),
+        ("zstd.deb", ZSTD_DEB, Format.DEBIAN, "DEBIAN/control usr/bin/w", "DEBIAN/control"),
+        ("w.apk", _signed(WHEEL, b"signed"), ZIP, "a.py b.py", ""),
+        ("aligned.apk", _signed(WHEEL, b"signed", bytes(3000)), ZIP, "a.py b.py", ""),
+        ("layers in zstd", image(zstd(BASE), zstd(UPPER) + INDEX, saved_by_docker=True), IMAGE, IN_IMAGE, ""),
         ("an image", image(BASE, UPPER), IMAGE, IN_IMAGE, ""),
         ("an image by docker", image(BASE, UPPER, saved_by_docker=True), IMAGE, IN_IMAGE, ""),
         ("a packed image", gzip.compress(image(BASE)), IMAGE, "bin opt/b/c srv tmp/a usr/bin/python", ""),
@@ -167,6 +191,11 @@ def _negative_size() -> bytes:
     return with_checksum(header[:124] + b"\xff" * 12 + header[136:])
 
 
+def _deb_with_link(name: str, target: str) -> bytes:
+    data = tar(entry(name, kind=tarfile.SYMTYPE, link=target))
+    return deb(("control.tar", tar(entry("control", CONTROL))), ("data.tar", data))
+
+
 DATA = ("data.tar.gz", tgz(entry("a")))
 CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
 
@@ -176,12 +205,12 @@ CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
     [
         ("a cut archive", CUT[:4000], "cut off"),
         ("a cut tar", tar(entry("d/a", b"x" * 900))[:1100], "cut off"),
-        ("a size below zero", tar(entry("a"), _negative_size()), "points backwards"),
+        ("a size below zero", tar(entry("a"), _negative_size()), "read differently"),
         ("a header without its checksum", tar(entry("d/a"), entry("d/b").replace(b"d/b", b"d/c")), "damaged"),
         ("a huge header", tar(entry("x", bytes(2 << 20), kind=b"x"), entry("d/a")), "larger than any honest"),
         ("a damaged header", tar(entry("x", b"99 path=a\n", kind=b"x"), entry("d/a")), "damaged"),
         ("two sizes", tar(entry("x", b"10 size=9\n", kind=b"x"), entry("d/a", b"a")), "two sizes"),
-        ("one name for all", tar(entry("x", b"10 path=a\n", kind=b"g"), entry("d/a")), "one name"),
+        ("one name for all", tar(entry("x", b"10 path=a\n", kind=b"g"), entry("d/a")), "read differently"),
         ("a sparse file", tar(entry("d/a", kind=tarfile.GNUTYPE_SPARSE)), "installers read differently"),
         ("files after the end", tar(entry("d/a")) + tar(entry("d/b")), "follows its end"),
         (
@@ -192,13 +221,25 @@ CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
         ("a zip after the end", tgz(entry("d/a")) + WHEEL, "follows its end"),
         (
             "two names in a tar",
-            tar(entry("L", b"d/a", kind=b"L"), entry("x", b"12 path=d/b\n", kind=b"x"), entry("d/c")),
+            tar(entry("L", b"d/a\0", kind=b"L"), entry("x", b"12 path=d/b\n", kind=b"x"), entry("d/c")),
             "two things about one file",
         ),
         ("a zip with two names, one in Unicode", _with_unicode_name(b"w.pth"), "two names for one file"),
         ("a zip with a file that only its front lists", FIRST_FILE + WHEEL, "disagree"),
         ("long names", tgz(entry("x" * 5000)), "names are longer"),
-        ("zstd", b"\x28\xb5\x2f\xfd" + bytes(99), "zstd"),
+        ("zstd that asks for 128 MiB", b"\x28\xb5\x2f\xfd\0\x88\1\0\0", "damaged"),
+        ("two kinds of packing", tgz(entry("d/a")) + bz2.compress(bytes(512)), "follows its end"),
+        ("a first folder that only npm drops", tgz(entry("p/a"), entry("./node_modules/a")), "differently"),
+        (
+            "a .deb that is packed otherwise than it says",
+            deb(("control.tar", DATA[1]), DATA),
+            "parts that no",
+        ),
+        ("a link to dpkg's folder", _deb_with_link("usr/a", "../var/lib/dpkg"), "var/lib/dpkg"),
+        ("a link to the folder around it", _deb_with_link("var/a", "lib"), "var/lib/dpkg"),
+        ("a link there over another link", _deb_with_link("a", "/var/spool/mail/../lib"), "var/lib/dpkg"),
+        ("a file among an app's signatures", _signed(WHEEL, FIRST_FILE), "disagree"),
+        ("a file before an app's signatures", _signed(WHEEL, b"signed", FIRST_FILE + bytes(99)), "disagree"),
         ("rpm", b"\xed\xab\xee\xdb" + bytes(99), "RPM"),
         ("a zip with a gap", WHEEL[:-22].replace(b"PK\1\2", b"PK\3\4PK\1\2", 1) + WHEEL[-22:], "disagree"),
         ("a zip with two names for one file", WHEEL.replace(b"w/a.py", b"w/c.py", 1), "disagree"),
@@ -240,6 +281,7 @@ def test_what_is_not_read_to_its_end_says_why(trick: str, data: bytes, says: str
             "duplicates",
             ("Package.JSON",),
         ),
+        ("hidden in the first folder", tgz(entry("\n/a")), "misleading", ("\n/a",)),
         ("hidden in a name", tgz(entry("p/a"), entry("p/\u202esj.b")), "misleading", ("\u202esj.b",)),
         (
             "a manifest too large to keep",
@@ -268,6 +310,7 @@ def test_what_hides_is_named(trick: str, data: bytes, field: str, names: tuple[s
     [
         ("MAX_UNPACKED_BYTES", 1 << 20, tgz(entry("d/a", bytes(3 << 20))), "unpacks to more than 0.0 GB"),
         ("MAX_UNPACKED_BYTES", 1 << 20, gzip.compress(bytes(3 << 20)), "unpacks to more than"),
+        ("MAX_UNPACKED_BYTES", 1 << 20, zstd(bytes(3 << 20)), "unpacks to more than"),
         ("MAX_FILES", 2, tgz(*(entry(f"d/{number}") for number in range(3))), "more than 2 files"),
         ("MAX_NAMES_BYTES", 9, tgz(*(entry(f"d/{number}") for number in range(5))), "names are longer"),
         ("MAX_SECONDS", 0, tgz(entry("d/a", "a")), "takes too long"),
@@ -282,10 +325,21 @@ def test_a_bomb_ends_at_a_limit(
         assert says in read(data, seconds=0 if limit == "MAX_SECONDS" else 30).incomplete
 
 
+def test_without_its_library_zstd_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(unpacking, "load_zstd", lambda: None)
+    assert "quorumseal[agent]" in read(ZSTD_DEB).incomplete
+
+
+def test_a_package_of_npm_is_packed_as_npm_unpacks_it() -> None:
+    """npm looks for headers in the bytes that xz has left unpacked."""
+    assert "not what its name says" in read(lzma.compress(NPM), "w.tgz").incomplete
+
+
 SAMPLES = {
     "w.tgz": tgz(entry("package/package.json", MANIFEST)),
     "w.tar.xz": lzma.compress(NPM),
     "w.tar.bz2": bz2.compress(NPM),
+    "w.tar.zst": zstd(NPM),
     "w.whl": zipped({"w/\u00fc.py": "", "w-1.0.dist-info/METADATA": "x"}),
     "w.deb": deb(("control.tar.gz", tgz(entry("./control", CONTROL))), DATA),
     "w.tar": image(BASE, UPPER),
