@@ -29,7 +29,7 @@ jobs:
           path: evidence/
           retention-days: 30
 
-  provenance: # signs from which commit the files were built; leave it out if the repository is private
+  provenance: # signs from which commit the files were built; in a private repository leave it out, also from `needs`
     needs: build
     runs-on: ubuntu-latest
     timeout-minutes: 10
