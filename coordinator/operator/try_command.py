@@ -191,6 +191,10 @@ class _Exercise:
             for line in lines:
                 if code or line.startswith(_ANSWER_MARKS):
                     screen.talk(f"  {line}")
+                if not code and line.startswith(("✗", "!")):
+                    screen.talk(
+                        "    This exercise types yes all the same. Play without --yes to read why not."
+                    )
             if code:
                 raise stopped
             return
@@ -256,7 +260,8 @@ class _Exercise:
             [("  bundle", str(bundle)), ("  approvals", f"{self._approvals}: one by one, for other tools")]
         )
         released = self._image or [str(file) for file in self._files]
-        if not self._image:  # cosign looks for an image's approvals in its registry, and there are none
+        # cosign takes no folder, and looks for an image's approvals in its registry, where there are none
+        if not self._image and self._files[0].is_file():
             screen.heading("With cosign, which needs only one approval")
             screen.command([*cosign[:-1], released[0]], indent=2)
         screen.heading("With openssl, which checks one signature")

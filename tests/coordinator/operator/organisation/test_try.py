@@ -52,7 +52,7 @@ def test_yes_releases_a_file_with_an_install_script_and_shows_the_alarm(tmp_path
     (tmp_path / "axios-1.0.tgz").write_bytes(npm_package("1.0", "node setup.js"))
     tried = run(*TRY, "axios-1.0.tgz", "--yes", "--keep", "kept", folder=tmp_path)
     assert tried.stdout.startswith("✓ axios 1.0 is released, as an exercise"), tried.stderr
-    assert tried.stderr.count("✗ Do not sign yet") == 3
+    assert tried.stderr.count("✗ Do not sign yet") == tried.stderr.count("types yes all the same") == 3
 
 
 def _playing(folder: Path) -> Terminal:
