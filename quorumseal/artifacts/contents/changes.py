@@ -170,10 +170,14 @@ def _is_other_text(both: _Comparison, name: str) -> bool:
 
 def find_needed_packages(inventory: Inventory) -> dict[str, str]:
     """Return the packages that are fetched or unpacked with an artifact, and which version or address."""
-    needed: dict[str, str] = {}
-    for kind in (npm, python, java, debian):
-        needed |= kind.find_needed_packages(inventory)
-    return needed
+    return dict(_list_needed_packages(inventory))
+
+
+def _list_needed_packages(inventory: Inventory) -> Iterator[tuple[str, str]]:
+    """Yield every mention of a package: a harmless one must not hide an address."""
+    yield from npm.list_needed_packages(inventory)
+    for kind in (python, java, debian):
+        yield from kind.find_needed_packages(inventory).items()
 
 
 _ADDRESS: Final = re.compile(r"\s*(?:(?:@\s*)?(?!npm:)\w[\w+.@-]*:|[^()\s]*/)", re.IGNORECASE)
@@ -182,10 +186,13 @@ _ADDRESS: Final = re.compile(r"\s*(?:(?:@\s*)?(?!npm:)\w[\w+.@-]*:|[^()\s]*/)", 
 
 def _find_new_packages(both: _Comparison) -> Iterator[Change]:
     old, new = find_needed_packages(both.old), find_needed_packages(both.new)
-    shown = {name: f"{name} {version}".strip() for name, version in new.items()}
-    elsewhere = [
-        name for name, version in new.items() if _ADDRESS.match(version) and old.get(name) != version
-    ]
+    known = set(_list_needed_packages(both.old))
+    elsewhere = {
+        name: version
+        for name, version in _list_needed_packages(both.new)
+        if _ADDRESS.match(version) and (name, version) not in known
+    }
+    shown = {name: f"{name} {version}".strip() for name, version in (new | elsewhere).items()}
     scopes = {name.partition("/")[0] for name in npm.find_parts(both.old)}
     parts = {name for name in npm.find_parts(both.new) if name.partition("/")[0] in scopes}
     added = [name for name in new if name not in old and name not in elsewhere and name not in parts]
@@ -194,7 +201,7 @@ def _find_new_packages(both: _Comparison) -> Iterator[Change]:
         weight = Weight.DANGER if before else Weight.QUESTION
         yield Change(weight=weight, text="Its lock file now has npm fetch packages from here", names=(now,))
     for weight, text, names in (
-        (Weight.DANGER, "It fetches a package from an address instead of the registry", elsewhere),
+        (Weight.DANGER, "It fetches a package from an address instead of the registry", list(elsewhere)),
         (
             Weight.DANGER,
             "It now needs a package that runs a command on every computer that installs it",

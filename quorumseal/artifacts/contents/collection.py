@@ -51,6 +51,8 @@ class Collection:
         if ".." in parts or (not self.in_system and _is_outside(text)):
             self.outside.add(text)
             return ""
+        if "\\" in text and not self.in_system:  # for pip, and on Windows, it ends a folder's name
+            raise UnreadableError("it has a name that installers read differently")
         return "/".join(parts)
 
     def add_file(self, name: str, size: int, chunks: Iterable[bytes], *, runs_as_owner: bool = False) -> None:

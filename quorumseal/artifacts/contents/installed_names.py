@@ -11,8 +11,7 @@ from unicodedata import normalize
 from quorumseal.artifacts.contents.inventory import Format
 
 _WHEEL_FOLDER: Final = re.compile(r"([^/]+?)-\d[^/]*(\.(?:dist-info|data|egg-info)/)")
-_WHEEL_FILE: Final = re.compile(r"[^/]+\.dist-info/WHEEL")
-_WHEEL_ROOT: Final = re.compile(r"[^/]+\.data/(?:purelib|platlib)/(?=.)")
+_WHEEL_ROOT: Final = re.compile(r"[^/]*\.data/(?:purelib|platlib)/(?=.)")
 _VERSION: Final = re.compile(r"(?i)[-_.]?v?\d+(\.\d+)+([-+.]?(rc|beta|alpha|dev|post|[ab])[-.]?\d*)?")
 _NPM_FILE: Final = re.compile(r"[^/]+/package\.json")
 _MISLEADING: Final = re.compile(
@@ -21,10 +20,10 @@ _MISLEADING: Final = re.compile(
 """Control characters, spaces without width, and what turns text around; other languages need joiners."""
 
 
-def find_installed_names(names: Collection[str], format_: Format) -> dict[str, str]:
+def find_installed_names(names: Collection[str], format_: Format, file_name: str) -> dict[str, str]:
     """Return the new name of each file; of two with the same one, the later replaces the earlier."""
     is_npm = format_ is Format.ARCHIVE and any(map(_NPM_FILE.fullmatch, names))  # npm takes no zip
-    is_wheel = format_ is Format.ZIP and any(map(_WHEEL_FILE.fullmatch, names))
+    is_wheel = format_ is Format.ZIP and file_name.endswith(".whl")  # as for pip
     outer = "" if is_npm or is_wheel else _find_outer_folder(names)
     renamed = dict[str, str]()
     for name in sorted(names, key=lambda each: "/" in each) if is_npm else names:

@@ -108,7 +108,7 @@ def read_artifact(descriptor: int, name: str, seconds: float, *, with_git_digest
         found.incomplete = "reading it takes too much memory"
     except Exception:  # an attacker may think of more than this program does
         found.incomplete = "it is damaged"
-    return _name_as_installed(found)
+    return _name_as_installed(found, name)
 
 
 def _check_name_fits(name: str, head: bytes, unpacked: Iterator[bytes]) -> None:
@@ -142,10 +142,10 @@ def _check_known(head: bytes) -> None:
             raise UnreadableError(f"it is {what}, which this program does not read yet")
 
 
-def _name_as_installed(found: Collection) -> Inventory:
+def _name_as_installed(found: Collection, file_name: str) -> Inventory:
     """Return what was collected, under the names that files get where it is installed."""
     if found.format in (Format.ARCHIVE, Format.ZIP):
-        names = find_installed_names(found.files, found.format)
+        names = find_installed_names(found.files, found.format, file_name)
     else:
         names = {name: name for name in found.files}
     files, texts = dict[str, ContainedFile](), dict[str, str]()

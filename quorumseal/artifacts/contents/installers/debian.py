@@ -14,7 +14,7 @@ _VALUE: Final = r"(.*(?:\n[ \t].*)*)"
 _FLAGS: Final = re.MULTILINE | re.IGNORECASE
 _NEEDS: Final = re.compile(rf"^(?:Pre-Depends|Depends|Recommends):{_VALUE}", _FLAGS)
 _REPLACES: Final = re.compile(rf"^Replaces:{_VALUE}", _FLAGS)
-_LOCAL_COMMAND: Final = re.compile(r"usr/local/s?bin/([^/]+)")
+_COMMAND: Final = re.compile(r"(?:usr/(?:local/)?)?s?bin/[^/]+")
 _LIBRARY_VERSION: Final = re.compile(r"(?<![\d.])[\d.]++[a-z]?(?:t64)?(?=-|$)")
 
 
@@ -60,7 +60,7 @@ def _list_packages(inventory: Inventory, field: re.Pattern[str]) -> dict[str, st
 
 
 def find_commands(inventory: Inventory) -> set[str]:
-    """Return the commands that go before those of the system, which may have the same names."""
+    """Return the commands by their places: one may go before a command of the system, which dpkg runs."""
     if inventory.format is not Format.DEBIAN:
         return set()
-    return {found[1] for found in map(_LOCAL_COMMAND.fullmatch, inventory.files) if found}
+    return set(filter(_COMMAND.fullmatch, inventory.files))

@@ -17,6 +17,7 @@ from quorumseal.artifacts.contents.inventory import Inventory
 
 _MANIFEST: Final = re.compile(r"((?:.*/)?node_modules/(?:@[^/]+/)?[^/]+/|)package\.json")
 _INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")
+_NEEDED: Final = ("peerDependencies", "dependencies", "optionalDependencies")
 _ALIAS: Final = re.compile(r"npm:(@?[^@]++)@?(.*)", re.DOTALL)
 
 
@@ -28,7 +29,12 @@ def _manifests(inventory: Inventory) -> Iterator[tuple[str, dict[str, object]]]:
 
 
 def find_unreadable_manifests(inventory: Inventory) -> tuple[str, ...]:
-    return tuple(f"{folder}package.json" for folder, manifest in _manifests(inventory) if not manifest)
+    """Return those that are no objects, or list packages otherwise than by name: npm makes names up."""
+    return tuple(
+        f"{folder}package.json"
+        for folder, manifest in _manifests(inventory)
+        if not manifest or any(manifest.get(part) and not as_object(manifest[part]) for part in _NEEDED)
+    )
 
 
 def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
@@ -80,28 +86,23 @@ def _find_called_scripts(command: str, scripts: Mapping[str, object]) -> Iterato
                     yield str(scripts[name])
 
 
-def find_needed_packages(inventory: Inventory) -> dict[str, str]:
-    """Return the packages that npm fetches or unpacks with this one, and which version or address."""
-    needed: dict[str, str] = {}
+def list_needed_packages(inventory: Inventory) -> Iterator[tuple[str, str]]:
+    """Yield the packages that npm fetches or unpacks with this one, and which version or address."""
+    registry = find_registry(inventory)
+    locked = list(_list_locked(inventory))
+    yield from ((name, "") for name, address in locked if address in ("", registry))
     for folder, manifest in _manifests(inventory):
         if folder:
-            needed[folder.rpartition("node_modules/")[2].rstrip("/")] = "(bundled)"
+            yield folder.rpartition("node_modules/")[2].rstrip("/"), "(bundled)"
             continue
         peers = as_object(manifest.get("peerDependenciesMeta")).items()
         optional = {name for name, meta in peers if as_object(meta).get("optional")}
-        for part in ("peerDependencies", "dependencies", "optionalDependencies"):  # npm takes the last
-            listed = as_object(manifest.get(part)).items()
-            for name, version in listed:
+        for part in _NEEDED:  # npm takes the last
+            for name, version in as_object(manifest.get(part)).items():
                 alias = _ALIAS.fullmatch(str(version))
                 if part != "peerDependencies" or name not in optional:
-                    needed[alias[1] if alias else name] = f"{alias[2]} as {name}" if alias else str(version)
-    registry = find_registry(inventory)
-    for name, address in _list_locked(inventory):
-        if address in ("", registry):
-            needed.setdefault(name, "")
-        else:
-            needed[name] = address
-    return needed
+                    yield (alias[1], f"{alias[2]} as {name}") if alias else (name, str(version))
+    yield from ((name, address) for name, address in locked if address not in ("", registry))
 
 
 def find_registry(inventory: Inventory) -> str:

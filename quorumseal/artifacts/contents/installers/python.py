@@ -9,7 +9,7 @@ from typing import Final
 from quorumseal.artifacts.contents.installers.autostart import AS_PLUGIN, Autostart, as_object
 from quorumseal.artifacts.contents.inventory import Inventory
 
-_INSTALLED: Final = r"(?:[^/]+\.data/(?:purelib|platlib)/|[^/]+\.data/data/.*/site-packages/)?"
+_INSTALLED: Final = r"(?:[^/]*\.data/(?:purelib|platlib)/|[^/]*\.data/data/.*/site-packages/)?"
 _AT_START: Final = re.compile(
     _INSTALLED + r"(?:[^/]+\.(?:pth|start)|(?:site|user)customize(?:/__init__)?\.[^/]+)"
 )
@@ -21,6 +21,7 @@ _BUILD_HOOK: Final = re.compile(
     r"tool\.(?:setuptools\.cmdclass|hatch\..*hooks\.custom|pdm\.build\.custom-hook|poetry\.build)"
 )
 _MAX_HOOK_DEPTH: Final = 7
+_MAX_PLACE_CHARS: Final = 100
 _SETTINGS_HOOK: Final = re.compile(
     r"^(cmdclass|command[-_]packages)[ \t]*[=:](.*(?:\n[ \t].*)*)", re.MULTILINE
 )
@@ -33,8 +34,10 @@ _REQUIRES: Final = re.compile(r"^Requires-Dist:(.*(?:\n[ \t].*)*)", re.MULTILINE
 _LINE_END: Final = re.compile(r"\r\n?")
 _FOR_EXTRA: Final = re.compile(r"[^;@]*;(?!.*\bor\b)(?:.* and)? ?extra ?== ?([\"'])[A-Za-z0-9][\w.-]*\1")
 _REQUIREMENT: Final = re.compile(r"^([\w.-]+)\s*(?:\[[^\]]*\])?(.*)")
-_WHEEL_ROOT: Final = re.compile(r"^[^/]+\.data/(?:purelib|platlib|data/lib/python[^/]+(?:/site-packages)?)/")
-_SCRIPT: Final = re.compile(r"[^/]+\.data/(?:scripts|data/(?:bin|Scripts))/")
+_WHEEL_ROOT: Final = re.compile(r"^[^/]*\.data/(?:purelib|platlib|data/lib/python[^/]+(?:/site-packages)?)/")
+_ANYWHERE: Final = re.compile(r"[^/]*\.data/data/(?!share/|bin/|Scripts/)(.+)", re.DOTALL)
+"""Files for any place of an environment: links lead from there to its modules."""
+_SCRIPT: Final = re.compile(r"[^/]*\.data/(?:scripts|data/(?:bin|Scripts))/")
 _ENTRY_POINTS: Final = re.compile(r"[^/]+\.(?:dist|egg)-info/entry_points\.txt")
 _RISKY: Final = re.compile(
     r"^[ \t]*((?:from|import)[ \t]+"
@@ -54,6 +57,8 @@ def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
         script = "\n".join(sorted(filter(None, map("".join, _RISKY.findall(source)))))
         yield Autostart(place="setup.py", when=_FROM_SOURCE, script=script)
     yield from _find_build_hooks(inventory)
+    if settings := "\n".join(_list_build_settings(inventory)):
+        yield Autostart(place="build settings", when=_FROM_SOURCE, script=settings, is_on_request=True)
     for group, name, target in _entry_points(inventory):
         if group not in ("console_scripts", "gui_scripts"):
             yield Autostart(place=f"{group}: {name} = {target}", when=AS_PLUGIN, is_on_request=True)
@@ -135,6 +140,26 @@ def _find_build_hooks(inventory: Inventory) -> Iterator[Autostart]:
         yield Autostart(place=f"setup.cfg: {name}", when=_FROM_SOURCE, command=" ".join(value.split()))
 
 
+def _list_build_settings(inventory: Inventory) -> Iterator[str]:
+    """Yield all that the build's backend is told, since many of its settings make it import a file."""
+    project = _read_project(inventory)
+    backends = _list_texts(as_object(project.get("build-system")).get("build-backend"))
+    yield from (f"build-backend = {each}" for each in backends)
+    yield from (f"dynamic = {each}" for each in _list_texts(as_object(project.get("project")).get("dynamic")))
+    # The table of hatchling is "hatch", that of pdm.backend "pdm".
+    own = (backends or ["setuptools"])[0][:3]
+    waiting = [(name, each) for name, each in as_object(project.get("tool")).items() if name.startswith(own)]
+    while waiting:
+        place, value = waiting.pop()
+        if isinstance(value, dict):
+            waiting += ((f"{place}.{name}"[-_MAX_PLACE_CHARS:], each) for name, each in value.items())
+        elif isinstance(value, list):
+            waiting += ((place, each) for each in value)
+        else:
+            yield f"{place} = {value}"
+    yield from (line.strip() for line in inventory.texts.get("setup.cfg", "").splitlines() if "attr:" in line)
+
+
 def find_commands(inventory: Inventory) -> set[str]:
     """Return the names of commands that pip puts on the search path."""
     scripts = {name.rpartition("/")[2] for name in inventory.files if _SCRIPT.match(name)}
@@ -145,6 +170,7 @@ def find_top_modules(inventory: Inventory) -> set[str]:
     """Return what a wheel puts beside all other packages, where it may replace one of them."""
     if not any(_METADATA.fullmatch(name) and "/" in name for name in inventory.files):
         return set()
-    names = (_WHEEL_ROOT.sub("", name, 1) for name in inventory.files)
+    names = [_WHEEL_ROOT.sub("", name, 1) for name in inventory.files]
     tops = {name.partition("/")[0] for name in names}
-    return {name for name in tops if not re.search(r"\.(?:dist-info|data|libs|pth)$|__mypyc", name)}
+    modules = {name for name in tops if not re.search(r"\.(?:dist-info|data|libs|pth)$|__mypyc", name)}
+    return modules | {found[1] for found in map(_ANYWHERE.fullmatch, names) if found}

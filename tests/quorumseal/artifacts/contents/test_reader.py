@@ -136,7 +136,7 @@ INDEX = b"\x50\x2a\x4d\x18\5\0\0\0index"
         ("an image", image(BASE, UPPER), IMAGE, IN_IMAGE, ""),
         ("an image by docker", image(BASE, UPPER, saved_by_docker=True), IMAGE, IN_IMAGE, ""),
         ("a packed image", gzip.compress(image(BASE)), IMAGE, "bin opt/b/c srv tmp/a usr/bin/python", ""),
-        ("two packages in a wheel, one with a file of npm", TWO_PACKAGES, ZIP, IN_WHEEL, "w2/package.json"),
+        ("two packages, one with a file of npm.whl", TWO_PACKAGES, ZIP, IN_WHEEL, "w2/package.json"),
         ("w.vsix", zipped(EXTENSION), ZIP, " ".join(sorted(EXTENSION)), "extension/package.json"),
         ("w.whl", _with_link("w.pth", "import w"), ZIP, "w.pth", "w.pth"),
         ("w.bin", PROGRAM_WITH_ZIP, ZIP, "program in front of the zip w/a.py w/b.py", ""),
