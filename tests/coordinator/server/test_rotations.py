@@ -21,7 +21,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import CeremonyError
 from quorumseal.rules.ceremony.ceremony import State
 from quorumseal.rules.ceremony.commands import RecordDecision
-from quorumseal.rules.entries.entries import read_entry
+from quorumseal.rules.entries.entries import read_entry, read_policy_entry
 from quorumseal.rules.policy_change.succession import renew_policy
 from quorumseal.rules.statements.declarations import KeyRevocation, RevocationReason
 from quorumseal.rules.statements.signed import authenticate
@@ -303,7 +303,8 @@ def test_a_log_that_is_rebuilt_across_a_rotation_needs_the_old_key(story: Story,
     rotated(story)
     log, backup = story.desk.storage.log, f"sqlite:///{tmp_path / 'backup.db'}"
     rows = log.entries(1, log.size())
-    write_first_policy(backup, ONE.log_key, ONE.policy, at=read_entry(log.entries(0, 1)[0].payload).at)
+    first = read_entry(log.entries(0, 1)[0].payload)  # other tests have other founders sign this policy
+    write_first_policy(backup, ONE.log_key, read_policy_entry(first), at=first.at)
     with closing(Storage(backup)) as storage:
         head = storage.log.head()
         rebuilt = rebuild_log(storage, LogKeys(ONE.log_key, SECOND_LOG_KEY), head, rows, destinations=())
