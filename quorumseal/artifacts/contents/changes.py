@@ -138,7 +138,8 @@ def _find_new_autostarts(both: _Comparison) -> Iterator[Change]:
             by_text[Weight.QUESTION, text] += [f"{place}: {line}" for line in lines]
         elif place in both.changed:
             by_text[Weight.RECORD, f"What runs {each.when} has changed a little"].append(place)
-        if files := [name for name in _find_files_run(each, both.new) if _is_other_text(both, name)]:
+        named = [name for name in _find_files_run(each, both.new) if is_code(name) or not each.is_on_request]
+        if files := [name for name in named if _is_other_text(both, name)]:
             by_text[Weight.QUESTION, f"A file that runs {each.when} is new or has changed"] += files
     for (weight, text), names in sorted(by_text.items(), key=lambda item: AT_INSTALLATION not in item[0][1]):
         yield Change(weight=weight, text=text, names=tuple(names))

@@ -116,7 +116,8 @@ def _check_name_fits(name: str, head: bytes, unpacked: Iterator[bytes]) -> None:
     fits = head.startswith(DEB_MAGIC) or not name.lower().endswith(".deb")
     if name.lower().endswith(_NPM_SUFFIXES):
         is_other = _is_zip(head, name) or head.startswith(DEB_MAGIC) or find_packing(head) not in ("", ".gz")
-        fits = not is_other and is_tar(Stream(unpacked).peek(BLOCK))
+        has_no_room_for_header = len(head) < BLOCK and not find_packing(head)
+        fits = not is_other and (has_no_room_for_header or is_tar(Stream(unpacked).peek(BLOCK)))
     if not fits:
         raise UnreadableError("it is not what its name says, so that installers may see other files")
 

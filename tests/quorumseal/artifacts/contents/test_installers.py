@@ -146,7 +146,6 @@ def test_whatever_pip_fetches_is_named_as_needed(tmp_path: Path) -> None:
         "empty": 'extra == ""',
         "either": 'os_name != "" or extra == "a"',
         "unequal": 'extra != "a"',
-        "quoted": "os_name != ' and extra == \"a'",
     }
     for name in conditions:
         _write_wheel(tmp_path, name)
@@ -154,6 +153,12 @@ def test_whatever_pip_fetches_is_named_as_needed(tmp_path: Path) -> None:
     run(*PIP, "--find-links", ".", "--target", "target", wheel, folder=tmp_path)
     fetched = {each.name.partition("-")[0] for each in (tmp_path / "target").iterdir()} - {"w"}
     assert fetched == set(conditions) == set(find_needed_packages(read(wheel.read_bytes(), wheel.name)))
+
+
+def test_a_condition_that_only_quotes_an_extra_is_needed(tmp_path: Path) -> None:
+    """pip 26 fetches it; pip 23, which comes with Python 3.11, stops at it."""
+    wheel = _write_wheel(tmp_path, "w", "Requires-Dist: quoted; os_name != ' and extra == \"a'\n")
+    assert set(find_needed_packages(read(wheel.read_bytes(), wheel.name))) == {"quoted"}
 
 
 CONTROL = entry("./control", "Package: w\nVersion: 1\nArchitecture: all\nMaintainer: w\nDescription: w\n")
