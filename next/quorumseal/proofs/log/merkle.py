@@ -1,0 +1,260 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Merkle tree of RFC 9162, section 2.1.
+
+Verification follows the RFC step by step, with its names (``fn``, ``sn``, ``fr``, ``sr``).
+
+Only the roots of complete subtrees are stored, because they never change.  The hash of an incomplete subtree
+at the right edge is folded from them.  ``inclusion_nodes``, ``consistency_nodes`` and ``frontier_nodes`` list
+the stored nodes that a proof needs, so that one query can fetch them.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from hashlib import sha256
+from typing import Final, NamedTuple
+
+from quorumseal.refusal import ProofError
+from quorumseal.value import Value
+
+HASH_SIZE: Final = 32
+_PREFIX: Final = "sha256:"
+
+EMPTY_ROOT: Final = sha256(b"").digest()
+"""The root of the tree without leaves (RFC 9162, section 2.1.1)."""
+
+
+class Coordinate(NamedTuple):
+    """The place of a complete subtree's root: its height, and its number at that height."""
+
+    level: int
+    index: int  # type: ignore[assignment] # nobody searches these tuples
+
+
+class Node(NamedTuple):
+    """The root of a complete subtree, which never changes."""
+
+    level: int
+    index: int  # type: ignore[assignment] # nobody searches these tuples
+    hash: bytes
+
+
+NodeSource = Callable[[int, int], bytes]
+"""Returns the stored hash at a level and an index."""
+
+
+def leaf_hash(data: bytes) -> bytes:
+    return sha256(b"\x00" + data).digest()
+
+
+def node_hash(left: bytes, right: bytes) -> bytes:
+    return sha256(b"\x01" + left + right).digest()
+
+
+def hash_text(digest: bytes) -> str:
+    return _PREFIX + digest.hex()
+
+
+def hash_from_text(text: str) -> bytes:
+    return bytes.fromhex(text.removeprefix(_PREFIX))
+
+
+def verify_inclusion(leaf: bytes, index: int, size: int, proof: Sequence[bytes], root: bytes) -> None:
+    """Refuse a proof that does not show the leaf at ``index``, by the steps of RFC 9162, section 2.1.3.2."""
+    # 1. the index lies in the tree
+    if not 0 <= index < size or not _are_hashes(leaf, *proof, root):
+        raise ProofError("nothing proves that the log has this entry")
+    # 2, 3.
+    fn, sn = index, size - 1
+    r = leaf
+    # 4. climb, one hash of the path at a time
+    for p in proof:
+        if sn == 0:  # a.
+            raise ProofError("nothing proves that the log has this entry")
+        if fn & 1 or fn == sn:  # b.
+            r = node_hash(p, r)
+            while not fn & 1 and fn:
+                fn >>= 1
+                sn >>= 1
+        else:
+            r = node_hash(r, p)
+        fn >>= 1  # c.
+        sn >>= 1
+    # 5.
+    if sn != 0 or r != root:
+        raise ProofError("nothing proves that the log has this entry")
+
+
+def verify_consistency(
+    old_size: int, old_root: bytes, new_size: int, new_root: bytes, proof: Sequence[bytes]
+) -> None:
+    """Refuse a proof that the new tree extends the old one, by the steps of RFC 9162, section 2.1.4.2.
+
+    The RFC covers 0 < old size < new size.  Every tree extends the empty one and itself; both need an empty
+    proof.
+    """
+    if not 0 <= old_size <= new_size or not _are_hashes(old_root, new_root, *proof):
+        raise ProofError("nothing proves that the newer log contains the older one")
+    if any(size == 0 and root != EMPTY_ROOT for size, root in ((old_size, old_root), (new_size, new_root))):
+        raise ProofError("nothing proves that the newer log contains the older one")
+    if old_size in {0, new_size}:
+        if proof or (old_size == new_size and old_root != new_root):
+            raise ProofError("nothing proves that the newer log contains the older one")
+        return
+    # 1.
+    if not proof:
+        raise ProofError("nothing proves that the newer log contains the older one")
+    # 2. the proof omits the old root if the old tree is a complete subtree
+    path = [old_root, *proof] if old_size & (old_size - 1) == 0 else [*proof]
+    # 3, 4.
+    fn, sn = old_size - 1, new_size - 1
+    while fn & 1:
+        fn >>= 1
+        sn >>= 1
+    # 5, 6. climb in both trees at once
+    fr = sr = path[0]
+    for c in path[1:]:
+        if sn == 0:  # a.
+            raise ProofError("nothing proves that the newer log contains the older one")
+        if fn & 1 or fn == sn:  # b.
+            fr = node_hash(c, fr)
+            sr = node_hash(c, sr)
+            while not fn & 1 and fn:
+                fn >>= 1
+                sn >>= 1
+        else:
+            sr = node_hash(sr, c)
+        fn >>= 1  # c.
+        sn >>= 1
+    # 7.
+    if sn != 0 or fr != old_root or sr != new_root:
+        raise ProofError("nothing proves that the newer log contains the older one")
+
+
+def _are_hashes(*hashes: bytes) -> bool:
+    return all(len(each) == HASH_SIZE for each in hashes)
+
+
+class Frontier(Value, kw_only=False):
+    """The right edge of a growing tree, from which follow its root and the next nodes.
+
+    It has the root of one complete subtree for each set bit of ``size``, the largest first.
+    """
+
+    size: int = 0
+    nodes: tuple[bytes, ...] = ()
+
+    def __post_init__(self) -> None:
+        if self.size < 0 or len(self.nodes) != self.size.bit_count():
+            raise ValueError(f"a tree of {self.size} leaves is not covered by {len(self.nodes)} nodes")
+        if any(len(node) != HASH_SIZE for node in self.nodes):
+            raise ValueError(f"a node is a hash of {HASH_SIZE} bytes")
+
+    def root(self) -> bytes:
+        if not self.nodes:
+            return EMPTY_ROOT
+        return fold_hashes(self.nodes)
+
+    def extend(self, leaves: Iterable[bytes]) -> tuple["Frontier", list[Node]]:
+        """Return the frontier after more leaf hashes, and the nodes that they complete."""
+        size = self.size
+        edge = list(self.nodes)
+        completed: list[Node] = []
+        for leaf in leaves:
+            if len(leaf) != HASH_SIZE:
+                raise ValueError(f"a leaf is a hash of {HASH_SIZE} bytes")
+            node, level = leaf, 0
+            completed.append(Node(0, size, leaf))
+            while size >> level & 1:
+                node = sha256(b"\x01" + edge.pop() + node).digest()
+                level += 1
+                completed.append(Node(level, size >> level, node))
+            edge.append(node)
+            size += 1
+        return Frontier(size, tuple(edge)), completed
+
+
+def fold_hashes(nodes: Iterable[bytes]) -> bytes:
+    """Return the root over neighbouring complete subtrees."""
+    right, *rest = reversed(tuple(nodes))
+    for left in rest:
+        right = sha256(b"\x01" + left + right).digest()
+    return right
+
+
+def frontier_nodes(size: int) -> list[Coordinate]:
+    if size < 0:
+        raise ValueError(f"no tree has {size} leaves")
+    return _complete_subtrees(0, size)
+
+
+def inclusion_nodes(index: int, size: int) -> list[Coordinate]:
+    return [node for start, end in inclusion_path(index, size) for node in _complete_subtrees(start, end)]
+
+
+def prove_inclusion(index: int, size: int, node: NodeSource) -> list[bytes]:
+    return [range_hash(start, end, node) for start, end in inclusion_path(index, size)]
+
+
+def consistency_nodes(old: int, new: int) -> list[Coordinate]:
+    return [node for start, end in consistency_path(old, new) for node in _complete_subtrees(start, end)]
+
+
+def prove_consistency(old: int, new: int, node: NodeSource) -> list[bytes]:
+    return [range_hash(start, end, node) for start, end in consistency_path(old, new)]
+
+
+def inclusion_path(index: int, size: int) -> list[tuple[int, int]]:
+    """List the ranges of leaves whose hashes are PATH(m, D_n), lowest first (RFC 9162, section 2.1.3.1)."""
+    if not 0 <= index < size:
+        raise ValueError(f"no leaf {index} in a tree of {size}")
+    ranges: list[tuple[int, int]] = []
+    start, end = 0, size
+    while end - start > 1:
+        middle = _split_range(start, end)
+        if index < middle:
+            ranges.append((middle, end))
+            end = middle
+        else:
+            ranges.append((start, middle))
+            start = middle
+    return ranges[::-1]
+
+
+def consistency_path(old: int, new: int) -> list[tuple[int, int]]:
+    """List the ranges of leaves whose hashes are PROOF(m, D_n), lowest first (RFC 9162, section 2.1.4.1)."""
+    if not 0 <= old <= new:
+        raise ValueError(f"a tree of {new} leaves does not extend one of {old}")
+    if old == 0:
+        return []
+    ranges: list[tuple[int, int]] = []
+    start, end = 0, new
+    while end != old:
+        middle = _split_range(start, end)
+        if old <= middle:
+            ranges.append((middle, end))
+            end = middle
+        else:
+            ranges.append((start, middle))
+            start = middle
+    # SUBPROOF's b: the verifier knows the old root itself
+    if start > 0:
+        ranges.append((start, end))
+    return ranges[::-1]
+
+
+def _split_range(start: int, end: int) -> int:
+    """Return where the RFC's k, the largest power of two smaller than the length, divides a range."""
+    return start + (1 << (end - start - 1).bit_length() - 1)
+
+
+def _complete_subtrees(start: int, end: int) -> list[Coordinate]:
+    """List the complete subtrees that cover a range, the largest first."""
+    nodes: list[Coordinate] = []
+    while start < end:
+        level = (end - start).bit_length() - 1
+        nodes.append(Coordinate(level, start >> level))
+        start += 1 << level
+    return nodes
+
+
+def range_hash(start: int, end: int, node: NodeSource) -> bytes:
+    return fold_hashes(node(level, index) for level, index in _complete_subtrees(start, end))

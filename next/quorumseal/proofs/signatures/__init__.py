@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Who signed these bytes: keys, envelopes, key files, timestamps."""

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""DER (as far as ECDSA needs it), base64, PEM and OpenSSH's strings, each read in one spelling only."""
+
+import base64
+import binascii
+from typing import Annotated, Final, TypeAlias
+
+from quorumseal.proofs.strict_json.objects import text_format
+from quorumseal.refusal import FormatError
+
+INTEGER: Final = 0x02
+SEQUENCE: Final = 0x30
+_LONG_FORM = 0x80
+_PEM_LINE_CHARS = 64
+_MAX_PEM_BYTES = 16 * 1024
+
+
+def encode_der(tag: int, content: bytes) -> bytes:
+    size = len(content)
+    if size < _LONG_FORM:
+        return bytes((tag, size)) + content
+    digits = size.to_bytes((size.bit_length() + 7) // 8)
+    return bytes((tag, _LONG_FORM | len(digits))) + digits + content
+
+
+def decode_base64(text: str) -> bytes:
+    """Read canonical base64 with padding (RFC 4648, section 4); raise a ValueError for any other."""
+    try:
+        data = base64.b64decode(text, validate=True)
+    except (binascii.Error, ValueError):
+        raise ValueError("not base64") from None
+    if encode_base64(data) != text:
+        raise ValueError("base64 in another spelling than the canonical one")
+    return data
+
+
+def encode_base64(data: bytes) -> str:
+    return base64.b64encode(data).decode()
+
+
+def write_pem(label: str, der: bytes) -> bytes:
+    """Return ``der`` as PEM in the strict form of RFC 7468."""
+    text = encode_base64(der)
+    lines = [text[start : start + _PEM_LINE_CHARS] for start in range(0, len(text), _PEM_LINE_CHARS)]
+    return "\n".join([f"-----BEGIN {label}-----", *lines, f"-----END {label}-----", ""]).encode()
+
+
+def read_pem(pem: bytes | str, *labels: str) -> tuple[str, bytes]:
+    """Return label and DER of a file's only PEM block; line ends and surrounding blanks may differ."""
+    try:
+        text = pem if isinstance(pem, str) else pem.decode("ascii")
+    except UnicodeDecodeError:
+        raise ValueError("got bytes that are not ASCII") from None
+    if len(text) > _MAX_PEM_BYTES:
+        raise ValueError(f"got {len(text)} bytes, more than {_MAX_PEM_BYTES}")
+    lines = text.strip().splitlines()
+    for label in labels:
+        if lines and lines[0] == f"-----BEGIN {label}-----":
+            der = decode_base64("".join(lines[1:-1]))
+            if write_pem(label, der).decode().splitlines() != lines:
+                raise ValueError("got PEM that is folded or ended in an unusual way")
+            return label, der
+    raise ValueError(f"got no line that says BEGIN {' or BEGIN '.join(labels)}")
+
+
+def ssh_string(data: bytes) -> bytes:
+    """Return the bytes after their length (RFC 4251, section 5)."""
+    return len(data).to_bytes(4) + data
+
+
+def der_from_ssh(numbers: bytes) -> bytes:
+    """Return an ECDSA signature in DER; OpenSSH writes its two numbers without a frame (RFC 5656)."""
+    reader = SshReader(numbers)
+    both = encode_der(INTEGER, reader.string()) + encode_der(INTEGER, reader.string())
+    reader.require_end()
+    return encode_der(SEQUENCE, both)
+
+
+class SshReader:
+    """Reads OpenSSH's numbers, and its strings after their length; raises a ValueError where bytes lack."""
+
+    def __init__(self, data: bytes) -> None:
+        self._data = data
+
+    def number(self) -> int:
+        return int.from_bytes(self.take(4))
+
+    def string(self) -> bytes:
+        return self.take(self.number())
+
+    def take(self, size: int) -> bytes:
+        taken, self._data = self._data[:size], self._data[size:]
+        if len(taken) != size:
+            raise ValueError("it is cut short")
+        return taken
+
+    def require_end(self) -> None:
+        if self._data:
+            raise ValueError("something follows it")
+
+
+def parse_base64(text: str) -> bytes:
+    """Return the bytes of a field; refuse any other spelling of them."""
+    try:
+        return decode_base64(text)
+    except ValueError as reason:
+        raise FormatError(str(reason)) from None
+
+
+Base64: TypeAlias = Annotated[bytes, text_format(parse_base64, encode_base64)]

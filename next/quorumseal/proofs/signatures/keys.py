@@ -1,0 +1,234 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Public keys, checked by their scheme, and private keys."""
+
+import hashlib
+from base64 import b64encode
+from collections.abc import Callable
+from enum import StrEnum, unique
+from typing import Final, Protocol
+
+from quorumseal.proofs.signatures import authenticators, ed25519, p256
+from quorumseal.proofs.signatures.encodings import SshReader, read_pem, ssh_string, write_pem
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.refusal import InvalidKeyError
+from quorumseal.value import Value, field
+
+_PEM_LABEL = "PUBLIC KEY"
+
+
+@unique
+class Scheme(StrEnum):
+    """How a key signs.  It comes from the key's record, never from what the key signed."""
+
+    ED25519 = "ed25519"
+    ECDSA_P256 = "ecdsa-p256-sha256"
+    SECURITY_KEY_ED25519 = "security-key-ed25519"
+    SECURITY_KEY_P256 = "security-key-ecdsa-p256-sha256"
+    PASSKEY = "passkey-ecdsa-p256-sha256"
+
+
+PLAIN_SCHEMES: Final = (Scheme.ED25519, Scheme.ECDSA_P256)
+"""Of keys that programs make and keep in files; authenticators keep the others."""
+
+
+class _Algorithm(Protocol):
+    """The module of a scheme."""
+
+    @property
+    def SPKI_PREFIX(self) -> bytes: ...  # noqa: N802 - a module's constant
+    @property
+    def SSH_PREFIX(self) -> bytes: ...  # noqa: N802 - a module's constant
+    @property
+    def RAW_BYTES(self) -> int: ...  # noqa: N802 - a module's constant
+    def verifier(self, raw: bytes) -> Callable[[bytes, bytes], None]: ...
+
+
+_ALGORITHMS: Final[dict[Scheme, _Algorithm]] = {
+    Scheme.ED25519: ed25519,
+    Scheme.ECDSA_P256: p256,
+    Scheme.SECURITY_KEY_ED25519: ed25519,
+    Scheme.SECURITY_KEY_P256: p256,
+    Scheme.PASSKEY: p256,
+}
+_ED25519_TYPE, _P256_TYPE = b"sk-ssh-ed25519@openssh.com", b"sk-ecdsa-sha2-nistp256@openssh.com"
+_SSH_PREFIXES: Final = {
+    Scheme.SECURITY_KEY_ED25519: ssh_string(_ED25519_TYPE),
+    Scheme.SECURITY_KEY_P256: ssh_string(_P256_TYPE) + ssh_string(b"nistp256"),
+    Scheme.PASSKEY: ssh_string(_P256_TYPE) + ssh_string(b"nistp256"),
+}
+"""Of the keys that an authenticator keeps; the point and the application follow."""
+
+
+class PublicKey(Value, kw_only=False):
+    """A key that passed every check of its scheme."""
+
+    scheme: Scheme
+    spki: bytes
+    application: str = ""
+    """What an authenticator signs for: ``ssh:``, or the origin of a page; empty for other keys."""
+    _verify: Callable[[bytes, bytes], None] = field(init=False, repr=False, compare=False)
+
+    def __post_init__(self) -> None:
+        algorithm = _ALGORITHMS[self.scheme]
+        # A fixed prefix and length instead of a parser: one key has one spelling.
+        if not self.spki.startswith(algorithm.SPKI_PREFIX) or len(self.raw) != algorithm.RAW_BYTES:
+            raise InvalidKeyError(
+                f"this is no SubjectPublicKeyInfo of an {self.scheme} key: {self.spki[:96].hex()}",
+            )
+        object.__setattr__(self, "_verify", self._verifier(algorithm.verifier(self.raw)))
+
+    def _verifier(self, verify_bare: Callable[[bytes, bytes], None]) -> Callable[[bytes, bytes], None]:
+        match self.scheme:
+            case Scheme.SECURITY_KEY_ED25519:
+                return authenticators.security_key_verifier(_ED25519_TYPE, self.application, verify_bare)
+            case Scheme.SECURITY_KEY_P256:
+                return authenticators.security_key_verifier(_P256_TYPE, self.application, verify_bare)
+            case Scheme.PASSKEY:
+                return authenticators.passkey_verifier(self.application, verify_bare)
+        if self.application:
+            raise InvalidKeyError(f"an {self.scheme} key signs for no application")
+        return verify_bare
+
+    def __reduce__(self) -> tuple[type["PublicKey"], tuple[Scheme, bytes, str]]:
+        return PublicKey, (self.scheme, self.spki, self.application)
+
+    @classmethod
+    def from_raw(cls, scheme: Scheme, raw: bytes, application: str = "") -> "PublicKey":
+        """Return the key of a bare point: 32 bytes for Ed25519, 65 (04, x, y) for P-256."""
+        return cls(scheme, _ALGORITHMS[scheme].SPKI_PREFIX + raw, application)
+
+    @classmethod
+    def from_pem(cls, pem: bytes | str) -> "PublicKey":
+        try:
+            _, spki = read_pem(pem, _PEM_LABEL)
+        except ValueError as error:
+            raise InvalidKeyError(f"expected a public key as a PEM file: {error}") from None
+        return cls(_scheme_of(spki), spki)
+
+    @classmethod
+    def from_ssh(cls, blob: bytes) -> "PublicKey":
+        """Return the key in OpenSSH's encoding, before base64."""
+        for scheme in PLAIN_SCHEMES:
+            prefix = _ALGORITHMS[scheme].SSH_PREFIX
+            if blob.startswith(prefix):
+                return cls.from_raw(scheme, blob.removeprefix(prefix))
+        for scheme in Scheme.SECURITY_KEY_ED25519, Scheme.SECURITY_KEY_P256:
+            if blob.startswith(_SSH_PREFIXES[scheme]):
+                return cls._from_security_key(scheme, blob.removeprefix(_SSH_PREFIXES[scheme]))
+        raise _unknown_key_kind("key of OpenSSH's")
+
+    @classmethod
+    def _from_security_key(cls, scheme: Scheme, rest: bytes) -> "PublicKey":
+        reader = SshReader(rest)
+        try:
+            raw, application = reader.string(), reader.string().decode("ascii")
+            reader.require_end()
+        except ValueError:
+            raise InvalidKeyError("this security key is not as OpenSSH writes it") from None
+        return cls.from_raw(scheme, raw, application)
+
+    @property
+    def id(self) -> str:
+        """How documents name it: the digest of its SubjectPublicKeyInfo in base64."""
+        return digest_of(b64encode(self.spki))
+
+    @property
+    def fingerprint(self) -> str:
+        """How people know it, from ``ssh-add -l``."""
+        return "SHA256:" + b64encode(hashlib.sha256(self.ssh_blob).digest()).decode().rstrip("=")
+
+    @property
+    def ssh_blob(self) -> bytes:
+        """The key in OpenSSH's encoding (RFC 4253, section 6.6)."""
+        if not self.application:
+            return _ALGORITHMS[self.scheme].SSH_PREFIX + self.raw
+        known_as = authenticators.page_host(self.application) if self.is_passkey else self.application
+        return _SSH_PREFIXES[self.scheme] + ssh_string(self.raw) + ssh_string(known_as.encode())
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether most tools can check its signatures; those of authenticators need OpenSSH."""
+        return self.scheme in PLAIN_SCHEMES
+
+    @property
+    def is_passkey(self) -> bool:
+        """Whether it signs on a page: what its owner believed to sign depends on that page."""
+        return self.scheme is Scheme.PASSKEY
+
+    @property
+    def raw(self) -> bytes:
+        return self.spki[len(_ALGORITHMS[self.scheme].SPKI_PREFIX) :]
+
+    def verify(self, signature: bytes, message: bytes) -> None:
+        """Raise a BadSignatureError unless this key made ``signature`` over ``message``."""
+        self._verify(signature, message)
+
+    def to_pem(self) -> bytes:
+        return write_pem(_PEM_LABEL, self.spki)
+
+
+def _scheme_of(spki: bytes) -> Scheme:
+    for scheme in PLAIN_SCHEMES:
+        if spki.startswith(_ALGORITHMS[scheme].SPKI_PREFIX):
+            return scheme
+    raise _unknown_key_kind("SubjectPublicKeyInfo")
+
+
+def _unknown_key_kind(key_form: str) -> InvalidKeyError:
+    return InvalidKeyError(f"this {key_form} is not of {' or '.join(PLAIN_SCHEMES)}")
+
+
+class PrivateKey(Protocol):
+    """Signs for a public key; the secret may be in memory, in a token or in an ssh-agent."""
+
+    @property
+    def public(self) -> PublicKey:
+        """The matching public key."""
+        ...
+
+    def sign(self, message: bytes) -> bytes:
+        """Return the signature of ``message``."""
+        ...
+
+
+class Ed25519PrivateKey(Value, kw_only=False, eq=False):
+    """An Ed25519 key in memory: its 32-byte seed."""
+
+    seed: bytes = field(repr=False)
+    public: PublicKey = field(init=False)
+    _sign: Callable[[bytes], bytes] = field(init=False, repr=False)
+
+    def __post_init__(self) -> None:
+        public = PublicKey.from_raw(Scheme.ED25519, ed25519.public_of(self.seed))
+        object.__setattr__(self, "public", public)
+        object.__setattr__(self, "_sign", ed25519.signer(self.seed))
+
+    def sign(self, message: bytes) -> bytes:
+        return self._sign(message)
+
+
+class P256PrivateKey(Value, kw_only=False, eq=False):
+    """An ECDSA P-256 key in memory: its 32-byte scalar."""
+
+    scalar: bytes = field(repr=False)
+    public: PublicKey = field(init=False)
+    _sign: Callable[[bytes], bytes] = field(init=False, repr=False)
+
+    def __post_init__(self) -> None:
+        public = PublicKey.from_raw(Scheme.ECDSA_P256, p256.public_of(self.scalar))
+        object.__setattr__(self, "public", public)
+        object.__setattr__(self, "_sign", p256.signer(self.scalar))
+
+    def sign(self, message: bytes) -> bytes:
+        return self._sign(message)
+
+
+def generate_key(scheme: Scheme, randomness: Callable[[int], bytes]) -> Ed25519PrivateKey | P256PrivateKey:
+    """Return a new key from ``randomness(size)``, which must be fit for secrets."""
+    return _GENERATORS[scheme](randomness)
+
+
+_GENERATORS: dict[Scheme, Callable[[Callable[[int], bytes]], Ed25519PrivateKey | P256PrivateKey]] = {
+    Scheme.ED25519: lambda randomness: Ed25519PrivateKey(randomness(ed25519.SECRET_BYTES)),
+    Scheme.ECDSA_P256: lambda randomness: P256PrivateKey(p256.scalar_from(randomness)),
+}

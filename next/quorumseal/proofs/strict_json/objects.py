@@ -1,0 +1,239 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Classes that are JSON objects, described by their fields:
+
+    class Need(JsonObject):
+        role: Name
+        threshold: Annotated[int, Between(1, 64)]
+        until: datetime | None = None
+
+Reader and writer follow from this.  ``Name`` is a ``str`` with a check.
+"""
+
+from collections.abc import Callable, Iterable
+from datetime import datetime, timedelta
+from enum import StrEnum
+from functools import cache
+from itertools import pairwise
+from types import NoneType
+from typing import Annotated, Any, Final, Self, TypeAlias, TypeVar, get_args, get_origin
+
+from quorumseal.proofs.strict_json import values
+from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.value import Value
+
+_DIGITS: Final = frozenset("0123456789abcdef")
+_MAX_SECONDS: Final = 366 * 86400
+
+
+class FieldFormat(Value, kw_only=False, eq=False):
+    """How a value is read from a field, and written to it."""
+
+    read: Callable[[Fields, str], Any]
+    write: Callable[[Any], JsonValue] = lambda value: value
+    read_all: Callable[[Fields, str], Iterable[Any]] | None = None
+    unit: str = ""
+    """A suffix of the field's name."""
+
+
+class Between(Value, kw_only=False):
+    """The bounds of a number, or of a list's length."""
+
+    minimum: int
+    maximum: int = MAX_INTEGER
+
+    def __str__(self) -> str:
+        return (
+            f"{self.minimum} or more" if self.maximum == MAX_INTEGER else f"{self.minimum} to {self.maximum}"
+        )
+
+
+def text_format(parse: Callable[[str], Any], write: Callable[[Any], str] = str) -> FieldFormat:
+    """Return the format of a text that ``parse`` checks."""
+    return FieldFormat(
+        lambda fields, name: parse(fields.text(name)),
+        write,
+        lambda fields, name: map(parse, fields.texts(name)),
+    )
+
+
+def hex_format(size: int) -> FieldFormat:
+    what = f"{2 * size} lower-case hexadecimal digits"
+
+    def parse(digits: str, fields: Fields, name: str) -> bytes:
+        if len(digits) != 2 * size or not _DIGITS.issuperset(digits):
+            raise fields.invalid_field(name, what)
+        return bytes.fromhex(digits)
+
+    return FieldFormat(
+        lambda fields, name: parse(fields.text(name), fields, name),
+        bytes.hex,
+        lambda fields, name: [parse(each, fields, name) for each in fields.texts(name)],
+    )
+
+
+def _read_any_object(fields: Fields, name: str) -> dict[str, JsonValue]:
+    value = fields.value(name)
+    if not isinstance(value, dict):
+        raise fields.invalid_field(name, "an object")
+    return value
+
+
+_T = TypeVar("_T")
+_INLINE, _NOT_IN_JSON = "inline", "elsewhere"
+Inline: TypeAlias = Annotated[_T, _INLINE]
+"""An object whose fields are written among those of its parent."""
+NotInJson: TypeAlias = Annotated[_T, _NOT_IN_JSON]
+"""A field that the caller of ``read`` passes in, from another part of the document."""
+
+Name: TypeAlias = Annotated[str, text_format(values.check_name)]
+Digest: TypeAlias = Annotated[str, text_format(values.check_digest)]
+Origin: TypeAlias = Annotated[str, text_format(values.check_log_origin)]
+ProductVersion: TypeAlias = Annotated[str, text_format(values.check_version)]
+ArtifactName: TypeAlias = Annotated[str, text_format(values.check_artifact_name)]
+Address: TypeAlias = Annotated[str, text_format(values.check_address)]
+Hash: TypeAlias = Annotated[bytes, hex_format(32)]
+Utf8: TypeAlias = Annotated[bytes, text_format(str.encode, bytes.decode)]
+AnyObject: TypeAlias = Annotated[dict[str, JsonValue], FieldFormat(_read_any_object)]
+
+
+class FieldSpec(Value, kw_only=False):
+    """One field of an object."""
+
+    attribute: str
+    name: str
+    """The JSON name; a duration's ends in ``_seconds``."""
+    spelling: FieldFormat
+    optional: bool
+    inline: type["JsonObject"] | None
+
+
+class JsonObject(Value):
+    """A value that is a JSON object."""
+
+    @classmethod
+    def read(cls, fields: Fields, /, **elsewhere: Any) -> Self:
+        """Return the object; the caller then calls ``require_all_read`` on the outermost fields."""
+        found = elsewhere
+        for each in field_specs(cls):
+            if each.inline is not None:
+                found[each.attribute] = each.inline.read(fields)
+            elif each.optional and each.name not in fields:
+                found[each.attribute] = None
+            else:
+                found[each.attribute] = each.spelling.read(fields, each.name)
+        made = cls(**found)
+        made.check()
+        return made
+
+    def to_json(self) -> dict[str, JsonValue]:
+        written: dict[str, JsonValue] = {}
+        for each in field_specs(type(self)):
+            value = getattr(self, each.attribute)
+            if each.inline is not None:
+                written |= value.to_json()
+            elif value is not None:
+                written[each.name] = each.spelling.write(value)
+        return written
+
+    def check(self) -> None:
+        """Refuse fields that contradict each other; subclasses override this."""
+
+
+@cache
+def field_specs(kind: type[JsonObject]) -> tuple[FieldSpec, ...]:
+    """Return how each field is written, in the order of the class."""
+    annotations: dict[str, Any] = {}
+    for base in reversed(kind.__mro__):
+        annotations |= getattr(base, "__annotations__", {})
+    described = []
+    for attribute in kind.__fields__:
+        annotation = annotations[attribute]
+        marks = getattr(annotation, "__metadata__", ())
+        if _NOT_IN_JSON in marks:
+            continue
+        optional = NoneType in get_args(annotation)
+        spelling = _format_of(annotation)
+        inline = annotation.__origin__ if _INLINE in marks else None
+        described.append(FieldSpec(attribute, attribute + spelling.unit, spelling, optional, inline))
+    return tuple(described)
+
+
+def _format_of(kind: Any) -> FieldFormat:
+    marks, bounds = getattr(kind, "__metadata__", ()), None
+    if marks:
+        kind = kind.__origin__
+    for mark in marks:
+        if isinstance(mark, FieldFormat):
+            return mark
+        if isinstance(mark, Between):
+            bounds = mark
+    if kind in _FORMATS:
+        return _FORMATS[kind]
+    if kind is int:
+        return _integer_format(bounds or Between(0))
+    if kind is timedelta:
+        return _duration_format(bounds or Between(0, _MAX_SECONDS))
+    origin, (first, *_) = get_origin(kind), (*get_args(kind), None)
+    if origin is tuple:
+        return _list_format(_format_of(first), bounds)
+    if origin is frozenset:
+        return _set_format(_format_of(first), bounds)
+    if origin is not None:  # a type or None
+        return _format_of(first)
+    if issubclass(kind, StrEnum):
+        return FieldFormat(lambda fields, name: fields.choice(name, kind), str)
+    return _object_format(kind)
+
+
+def _integer_format(bounds: Between) -> FieldFormat:
+    least, most = bounds.minimum, bounds.maximum
+    return FieldFormat(lambda fields, name: fields.integer(name, at_least=least, at_most=most))
+
+
+def _duration_format(bounds: Between) -> FieldFormat:
+    number = _integer_format(bounds)
+    return FieldFormat(
+        lambda fields, name: timedelta(seconds=number.read(fields, name)),
+        lambda duration: int(duration.total_seconds()),
+        unit="_seconds",
+    )
+
+
+def _list_format(each: FieldFormat, bounds: Between | None) -> FieldFormat:
+    read_all = each.read_all
+    assert read_all is not None  # noqa: S101 - nothing else is listed
+
+    def read(fields: Fields, name: str) -> tuple[Any, ...]:
+        if bounds is not None and not bounds.minimum <= len(fields.values(name)) <= bounds.maximum:
+            raise fields.invalid_field(name, f"{bounds} items")
+        return tuple(read_all(fields, name))
+
+    return FieldFormat(read, lambda items: [each.write(item) for item in items])
+
+
+def _set_format(each: FieldFormat, bounds: Between | None) -> FieldFormat:
+    listed = _list_format(each, bounds)
+
+    def read(fields: Fields, name: str) -> frozenset[Any]:
+        items = listed.read(fields, name)
+        if any(one >= other for one, other in pairwise(items)):  # a set has one spelling
+            raise fields.invalid_field(name, "each item once, in ascending order")
+        return frozenset(items)
+
+    return FieldFormat(read, lambda items: listed.write(sorted(items)))
+
+
+def _object_format(kind: type[JsonObject]) -> FieldFormat:
+    return FieldFormat(
+        lambda fields, name: kind.read(fields.object(name)),
+        kind.to_json,
+        lambda fields, name: map(kind.read, fields.objects(name)),
+    )
+
+
+_FORMATS: Final[dict[Any, FieldFormat]] = {
+    str: text_format(str),
+    bool: FieldFormat(Fields.flag),
+    datetime: text_format(values.read_instant, values.instant_text),
+}
