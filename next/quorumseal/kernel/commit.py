@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An approved ceremony: all of C holds, and it adds one outcome."""
+
+from collections.abc import Sequence
+from functools import reduce
+
+from quorumseal.kernel.ceremony import Ceremony, add_decision, check_continues, open_ceremony
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW
+from quorumseal.kernel.entries import Entry, EntryType, Outcome, Revocation
+from quorumseal.kernel.policy import Policy
+from quorumseal.kernel.tally import check_approved, count
+from quorumseal.refusal import require
+from quorumseal.value import Value
+
+
+class Commit(Value):
+    """A ceremony that its own policy approves, and the entry that ends it."""
+
+    ceremony: Ceremony
+    entry: Entry
+
+    @property
+    def outcome(self) -> Outcome:
+        request = self.ceremony.request
+        if request.action.releases:
+            return Outcome(commit=self.entry.digest)
+        revocation = Revocation(
+            product=request.product,
+            version=request.version,
+            artifacts=frozenset(artifact.digest.sha256 for artifact in request.artifacts),
+            until=self.ceremony.until,
+        )
+        return Outcome(commit=self.entry.digest, revocation=revocation)
+
+
+def commit_ceremony(ceremony: Ceremony, entry: Entry) -> Commit:
+    require(entry.type is EntryType.COMMIT, "ceremony.chain")
+    check_continues(ceremony, entry)
+    # C1.  The end of a break-glass or hold follows from a date, which must not lie ahead.
+    statements = (ceremony.request, *(each.decision for each in ceremony.decisions))
+    require(all(each.signed_at <= entry.at + MAX_CLOCK_SKEW for each in statements), "statement.time")
+    check_approved(count(ceremony, ceremony.policy))
+    return Commit(ceremony=ceremony, entry=entry)
+
+
+def read_commit(policy: Policy, entries: Sequence[Entry]) -> Commit:
+    """Verify a whole ceremony, from its request to its commit."""
+    request, *decisions, commit = entries
+    return commit_ceremony(reduce(add_decision, decisions, open_ceremony(policy, request)), commit)

@@ -1,0 +1,152 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Who counts in a ceremony, who sits where, and who is missing (C2 to C7)."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Set
+from typing import Final, TypeAlias
+
+from quorumseal.kernel.ceremony import Ceremony
+from quorumseal.kernel.policy import Policy, Rule
+from quorumseal.kernel.quorum import Need, count_seats, fill_seats
+from quorumseal.kernel.statements import Approval, Rejection
+from quorumseal.refusal import require
+from quorumseal.value import Value
+
+MIN_OWN_KEYS_BESIDE_PASSKEYS: Final = 2
+"""Persons; one is enough where a rule has no more seats than that."""
+
+_Roles: TypeAlias = Mapping[str, Set[str]]
+"""By a signer's name."""
+
+
+class Seats(Value):
+    """One role of a quorum."""
+
+    role: str
+    threshold: int
+    signers: tuple[str, ...]
+    """Who sits here.  Nobody sits twice, and spare approvals sit nowhere."""
+    awaited: tuple[str, ...]
+    """Who has not decided, and could fill one more seat by approving in this role."""
+
+
+class Tally(Value):
+    """How a ceremony stands under a policy."""
+
+    request_counts: bool
+    cancelled_by: tuple[str, ...] = ()
+    vetoed_by: tuple[str, ...] = ()
+    seats: tuple[Seats, ...] = ()
+    by_passkey: frozenset[str] = frozenset()
+    """Who has their seat by a passkey."""
+
+    @property
+    def short_roles(self) -> tuple[str, ...]:
+        return tuple(each.role for each in self.seats if len(each.signers) < each.threshold)
+
+    @property
+    def is_approved(self) -> bool:
+        return self.request_counts and not (self.cancelled_by or self.vetoed_by or self.short_roles)
+
+
+def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> Tally:
+    """Count under the ceremony's own policy or a later one, without the keys whose ids are void."""
+    request = ceremony.request
+    rule = policy.find_rule(request.action, request.product)
+    if rule is None or ceremony.request_key.id in void or not _may_request(ceremony, policy, rule):
+        return Tally(request_counts=False)
+
+    # C3.
+    rejected: dict[str, set[str]] = defaultdict(set)
+    for each in ceremony.decisions:
+        if isinstance(no := each.decision, Rejection):
+            rejected[no.signer] |= no.roles & policy.roles_held(no.signer, each.key)
+
+    # C4.
+    left_out = {*rejected, *_machines_without_seat(policy, rule)}
+    if not rule.requester_counts:
+        left_out |= request.requesters
+
+    # C5 and C6.
+    own, on_page = _roles_of_approvals(ceremony, policy, rule, left_out, void)
+    roles_of = _add_passkeys(own, on_page, policy, rule)
+
+    # C7.
+    seated = fill_seats(rule.quorum, roles_of)
+    decided = left_out | {each.decision.signer for each in ceremony.decisions}
+
+    def seats_of(need: Need) -> Seats:
+        has_room = len(fill_seats(rule.quorum, {**roles_of, "": {need.role}})) > len(seated)
+        members = {signer.name for signer in policy.signers if need.role in signer.roles and signer.keys}
+        return Seats(
+            role=need.role,
+            threshold=need.threshold,
+            signers=_sorted(name for name, role in seated.items() if role == need.role),
+            awaited=_sorted(members - decided) if has_room else (),
+        )
+
+    return Tally(
+        request_counts=True,
+        cancelled_by=_sorted(request.requesters & rejected.keys()),
+        vetoed_by=_sorted(name for name, roles in rejected.items() if roles & rule.veto),
+        seats=tuple(map(seats_of, rule.quorum)),
+        by_passkey=frozenset(name for name, role in seated.items() if role not in own.get(name, ())),
+    )
+
+
+def check_approved(tally: Tally) -> None:
+    require(tally.request_counts, "request.invalid")
+    require(not tally.cancelled_by, "ceremony.cancelled", signers=tally.cancelled_by)
+    require(not tally.vetoed_by, "ceremony.vetoed", signers=tally.vetoed_by)
+    require(not tally.short_roles, "quorum.short", roles=tally.short_roles)
+
+
+def _may_request(ceremony: Ceremony, policy: Policy, rule: Rule) -> bool:
+    """C2.  A machine asks for a person, and only persons ask for exceptions."""
+    request = ceremony.request
+    if not policy.roles_held(request.signer, ceremony.request_key) & rule.requesters:
+        return False
+    if request.signer in policy.persons:
+        return request.on_behalf_of is None and request.waivers <= rule.waivable
+    return request.on_behalf_of in policy.persons and not request.waivers and not request.lifts
+
+
+def _machines_without_seat(policy: Policy, rule: Rule) -> set[str]:
+    """C4.  Whoever has a machine that may ask would ask and approve; and an emergency needs people."""
+    machines = (signer for signer in policy.signers if signer.machine)
+    return {each.name for each in machines if rule.action.is_temporary or each.roles & rule.requesters}
+
+
+def _roles_of_approvals(
+    ceremony: Ceremony, policy: Policy, rule: Rule, left_out: Set[str], void: Set[str]
+) -> tuple[_Roles, _Roles]:
+    """C5.  Return the roles in which signers approved by their own keys, and those by passkeys."""
+    own: dict[str, set[str]] = defaultdict(set)
+    on_page: dict[str, set[str]] = defaultdict(set)
+    for each in ceremony.decisions:
+        yes = each.decision
+        if not isinstance(yes, Approval) or yes.signer in left_out or each.key.id in void:
+            continue
+        roles = yes.roles & policy.roles_held(yes.signer, each.key)
+        for need in rule.quorum:
+            if need.role not in roles:
+                continue
+            if each.key.is_passkey:  # a page makes no checks, whatever it states
+                on_page[yes.signer].add(need.role)
+            elif need.checks <= yes.checks | ceremony.request.waivers:
+                own[yes.signer].add(need.role)
+    return dict(own), dict(on_page)
+
+
+def _add_passkeys(own: _Roles, on_page: _Roles, policy: Policy, rule: Rule) -> _Roles:
+    """C6.  A changed page can get any passkey to sign, so persons must have looked on their own machines."""
+    is_small = count_seats(rule.quorum) <= MIN_OWN_KEYS_BESIDE_PASSKEYS
+    if len(policy.persons & own.keys()) < (1 if is_small else MIN_OWN_KEYS_BESIDE_PASSKEYS):
+        return own
+    unchecked = {need.role for need in rule.quorum if need.checks}.difference(*own.values())
+    added = {name: {*own.get(name, ()), *(roles - unchecked)} for name, roles in on_page.items()}
+    return {**own, **added}
+
+
+def _sorted(names: Iterable[str]) -> tuple[str, ...]:
+    return tuple(sorted(names))

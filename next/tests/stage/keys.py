@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keys by label, the same in every run."""
+
+import hashlib
+from functools import cache
+
+from quorumseal.kernel.signers import Key
+from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, P256PrivateKey, PrivateKey
+from tests.stage.authenticators import Passkey, SecurityKey
+
+
+@cache
+def secret(label: str) -> PrivateKey:
+    """Return the key of ``alice``, ``alice/2``, ``alice/witness`` or ``log``; an ending chooses a scheme."""
+    seed = hashlib.sha256(label.encode()).digest()
+    match label.rpartition("/")[2]:
+        case "phone":
+            return Passkey(bare=P256PrivateKey(seed))
+        case "stick":
+            return SecurityKey(bare=Ed25519PrivateKey(seed))
+        case "p256-stick":
+            return SecurityKey(bare=P256PrivateKey(seed))
+        case "p256":
+            return P256PrivateKey(seed)
+    return Ed25519PrivateKey(seed)
+
+
+@cache
+def key(label: str) -> Key:
+    return Key.of(secret(label).public)
+
+
+def owner(label: str) -> str:
+    return label.partition("/")[0]
