@@ -6,7 +6,7 @@ One statement that is not genuine refuses the whole ceremony, since it may have 
 
 from datetime import datetime
 
-from quorumseal.kernel.documents import NOTHING, read_payload, read_payload_about
+from quorumseal.kernel.documents import NOTHING, Subject, read_payload, read_payload_about
 from quorumseal.kernel.entries import MAX_CEREMONY_ENTRIES, Entry, EntryType, read_body
 from quorumseal.kernel.policy import Action, Policy, Rule
 from quorumseal.kernel.signers import Key, ListedKey
@@ -62,7 +62,11 @@ def add_decision(ceremony: Ceremony, entry: Entry) -> Ceremony:
     check_continues(ceremony, entry)
     require(len(ceremony.decisions) < MAX_CEREMONY_ENTRIES - 2, "ceremony.chain")  # beside request and commit
     payload, (signer, key) = _authenticate(ceremony.policy, entry)
-    decision = read_payload_about(payload, {Approval: request.approval_subjects, Rejection: NOTHING})
+    subjects: dict[type[Decision], tuple[Subject, ...]] = {
+        Approval: request.approval_subjects,
+        Rejection: NOTHING,
+    }
+    decision = read_payload_about(payload, subjects)
     require(decision.signer == signer.name, "statement.signature")
     require(decision.request == request.digest, "ceremony.chain")
     require(all(decision.digest != each.decision.digest for each in ceremony.decisions), "ceremony.chain")

@@ -129,8 +129,8 @@ class Policy(Roster):
 
     @property
     def keys(self) -> tuple[Key, ...]:
-        others = (each.key for each in (self.log, *self.log.witnesses, *self.release_keys))
-        return (*super().keys, *others)
+        witnesses = (witness.key for witness in self.log.witnesses)
+        return (*super().keys, self.log.key, *witnesses, *(each.key for each in self.release_keys))
 
     def revokes_any_of(self, roster: Roster) -> bool:
         revoked = {key.id for key in self.revoked_keys}
