@@ -36,9 +36,8 @@ class Commit(Value):
 def commit_ceremony(ceremony: Ceremony, entry: Entry) -> Commit:
     require(entry.type is EntryType.COMMIT, "ceremony.chain")
     check_continues(ceremony, entry)
-    # C1.  The end of a break-glass or hold follows from a date, which must not lie ahead.
-    statements = (ceremony.request, *(each.decision for each in ceremony.decisions))
-    require(all(each.signed_at <= entry.at + MAX_CLOCK_SKEW for each in statements), "statement.time")
+    # C1.  The end of a break-glass or hold follows from this date; witnesses see to that of the commit.
+    require(ceremony.request.signed_at <= entry.at + MAX_CLOCK_SKEW, "statement.time")
     check_approved(count(ceremony, ceremony.policy))
     return Commit(ceremony=ceremony, entry=entry)
 

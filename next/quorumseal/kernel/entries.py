@@ -17,9 +17,11 @@ from quorumseal.proofs.strict_json.objects import (
     Hash,
     JsonObject,
     Name,
+    NotInJson,
     ProductVersion,
 )
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.value import field
 
 MAX_CEREMONY_ENTRIES: Final = 1000
 FIRST_HEAD: Final = digest_of(b"")
@@ -51,10 +53,11 @@ class Entry(JsonObject):
     previous: Digest | None = None
     """The entry before, of this ceremony."""
     body: AnyObject | None = None
+    data: NotInJson[bytes] = field(init=False, repr=False, compare=False)
+    """What the log holds."""
 
-    @property
-    def data(self) -> bytes:
-        return canonical_json(self.to_json())
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "data", canonical_json(self.to_json()))
 
     @property
     def digest(self) -> str:
@@ -93,6 +96,9 @@ class Revocation(JsonObject):
     artifacts: frozenset[Hash]
     until: datetime | None = None
     """The end of a hold."""
+
+    def holds_at(self, at: datetime) -> bool:
+        return self.until is None or at < self.until
 
 
 class Outcome(JsonObject):

@@ -88,8 +88,8 @@ def _adopt(ledger: Ledger, entry: Entry) -> Ledger:
     # W5.  Policies may have been lost with the log, but no revocation, and no release by accident.
     if new.log.origin != old.log.origin:
         require(new.history[: len(old.lineage)] == old.lineage, "log.policy")
-        needed = {each for each in ledger.outcomes if each.revocation} | {*ledger.outcomes[ledger.settled :]}
-        require(needed <= set(adoption.inherited), "log.outcomes")
+        running = {each for each in ledger.outcomes if each.revocation and each.revocation.holds_at(entry.at)}
+        require({*running, *ledger.outcomes[ledger.settled :]} <= set(adoption.inherited), "log.outcomes")
         return _begin_log(new, adoption.inherited, entry)
 
     # W2.  A draft may be older than the newest outcomes, but by one policy at most: see V3.

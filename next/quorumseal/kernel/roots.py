@@ -20,10 +20,14 @@ class SignedPolicy(JsonObject):
     roots: Annotated[tuple[Envelope, ...], Between(1, MAX_ROOTS)]
     policy: Envelope
 
+    @property
+    def root_digests(self) -> tuple[str, ...]:
+        return tuple(digest_of(envelope.payload) for envelope in self.roots)
+
 
 def open_policy(signed: SignedPolicy, pinned: str) -> Policy:
     """Return the policy if the pinned root, or a successor, signed it."""
-    digests = [digest_of(envelope.payload) for envelope in signed.roots]
+    digests = signed.root_digests
     require(pinned in digests, "root.not_pinned")
     position = digests.index(pinned)
     root = read_payload(signed.roots[position].payload, Root)

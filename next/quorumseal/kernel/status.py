@@ -51,6 +51,7 @@ class VerifiedStatus(Value):
     """What a status file proves, whatever its age."""
 
     policy: Policy
+    roots: tuple[str, ...]
     signed_at: datetime
     as_of: datetime
     """The time of its witnessed entry."""
@@ -58,6 +59,10 @@ class VerifiedStatus(Value):
     heads: tuple[str, ...]
     """The one before each commit, and the last."""
     revocations: frozenset[Outcome]
+
+    def follows(self, other: "VerifiedStatus") -> bool:
+        """Whether its policy is that one or a later one.  A retired root can copy a history, but no root."""
+        return other.policy.digest in self.policy.lineage and other.policy.root in self.roots
 
     def heads_after(self, commit: str) -> frozenset[str]:
         """Return the heads within which a commit lies; none if it is not listed."""
@@ -81,6 +86,7 @@ def open_status(data: bytes, trust: Trust) -> VerifiedStatus:
     recent = [read_commit(policy, each.entries).outcome for each in status.recent]
     return VerifiedStatus(
         policy=policy,
+        roots=file.signed.root_digests,
         signed_at=status.signed_at,
         as_of=status.entry.at,
         commits=tuple(each.commit for each in status.outcomes),
@@ -99,7 +105,9 @@ def check_fresh(status: VerifiedStatus, trust: Trust, *, at: datetime) -> None:
 
 
 def merge_statuses(statuses: Sequence[VerifiedStatus]) -> VerifiedStatus:
-    """S4.  Return the newest, with the revocations of all: no file makes a consumer forget one."""
+    """S4.  Return the newest, with all that is revoked under its policy: no file makes a consumer forget."""
     newest = max(statuses, key=lambda each: (len(each.policy.lineage), each.as_of, each.signed_at))
-    require(all(each.policy.digest in newest.policy.lineage for each in statuses), "policy.fork")
-    return replace(newest, revocations=newest.revocations.union(*(each.revocations for each in statuses)))
+    require(all(map(newest.follows, statuses)), "policy.fork")
+    # An earlier policy's keys may be a thief's by now, and the newest list has what they truly revoked.
+    current = (each.revocations for each in statuses if each.policy.digest == newest.policy.digest)
+    return replace(newest, revocations=newest.revocations.union(*current))

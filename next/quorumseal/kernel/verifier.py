@@ -152,11 +152,12 @@ def _check_not_revoked(request: Request, hashes: Set[bytes], status: VerifiedSta
         each
         for each in unlifted
         if each is not None
+        and each.holds_at(at)
         and each.product == request.product
         and (each.version == request.version or each.artifacts & hashes)
     ]
     for_good = sorted(each.version for each in applying if each.until is None)
-    running = sorted((each.until, each.version) for each in applying if each.until and at < each.until)
+    running = sorted((each.until, each.version) for each in applying if each.until is not None)
     if for_good:
         raise Refusal("release.revoked", release=f"{request.product} {for_good[0]}")
     if running:

@@ -6,6 +6,7 @@ surrogates, and recurse without a limit; the hooks and checks here refuse these.
 """
 
 import json
+import re
 from collections import Counter
 from collections.abc import Callable
 from itertools import accumulate
@@ -24,7 +25,7 @@ _WHITESPACE = " \t\n\r"
 _DEPTH_CHANGE: Callable[[int], int] = {ord("["): 1, ord("{"): 1, ord("]"): -1, ord("}"): -1}.__getitem__
 _NOT_STRUCTURE = bytes(byte for byte in range(256) if byte not in b"[]{},")
 _MAX_SHOWN_CHARS = 40
-_LAST_BASIC_CHAR = "\uffff"
+_BEYOND_BASIC_PLANE = re.compile("[\U00010000-\U0010ffff]")
 
 
 def read_json(data: bytes, *, max_bytes: int = MAX_DOCUMENT_BYTES) -> JsonValue:
@@ -67,7 +68,7 @@ def write_json(value: JsonValue) -> bytes:
 def canonical_json(value: JsonValue) -> bytes:
     """Return the canonical bytes of a value that is known to be strict JSON."""
     text = _ENCODER.encode(value)
-    if not text.isascii() and max(text) > _LAST_BASIC_CHAR:
+    if not text.isascii() and _BEYOND_BASIC_PLANE.search(text):
         text = _UNSORTED_ENCODER.encode(_sort_keys(value))
     return text.encode()
 
