@@ -1,5 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 """What every party of a signing ceremony must agree on.
 
-CONTRIBUTING.md lists its folders. This module imports nothing, so that ``quorumseal verify`` starts fast.
+Python programs call ``quorumseal.verify()``, and catch ``quorumseal.Refusal``.  CONTRIBUTING.md lists the
+folders.
 """
+
+from typing import TYPE_CHECKING
+
+from quorumseal.refusal import Refusal
+
+if TYPE_CHECKING:
+    from quorumseal.consumer.verification import verify
+else:
+
+    def __getattr__(name):
+        """Load ``verify`` when it is asked for, since every other module is imported through this one."""
+        if name != "verify":
+            raise AttributeError(f"module 'quorumseal' has no attribute {name!r}")
+        from quorumseal.consumer.verification import verify
+
+        return verify
+
+
+__all__ = ["Refusal", "verify"]

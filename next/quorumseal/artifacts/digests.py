@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The files that paths stand for, and their hashes (docs/specification.md, The command)."""
+
+import hashlib
+import os
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Final
+
+from quorumseal.cli.files import not_plain, open_plain_file, reading
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.files import File
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Progress
+from quorumseal.value import Value
+
+_PIECE_BYTES: Final = 64 << 10  # stays in the processor's cache: with 1 MiB, hashing took a third longer
+
+
+class FoundFile(Value):
+    """A file that is not yet hashed."""
+
+    path: str
+    size: int
+    name_in_folder: str | None = None
+
+
+def find_files(paths: Iterable[str], *, excluded: Iterable[str] = ()) -> list[FoundFile]:
+    """Return the files that these paths are or hold; a folder's are without the ``excluded`` ones."""
+    left_out = set(map(_place_of, excluded))
+    found: list[FoundFile] = []
+    for path in paths:
+        if not os.path.isdir(path):
+            found.append(find_file(path))
+            continue
+        inside = [each for each in _walk(path) if _place_of(each.path) not in left_out]
+        if not inside:
+            raise ExplainedError(
+                "usage.file", f"{as_word(path)} holds no files", "Name the files themselves."
+            )
+        found += sorted(inside, key=lambda each: os.fsencode(each.name_in_folder or ""))
+    return found
+
+
+def find_file(path: str) -> FoundFile:
+    with open_plain_file(path) as file:
+        return FoundFile(path=path, size=os.fstat(file.fileno()).st_size)
+
+
+def hash_files(found: Sequence[FoundFile], progress: Progress) -> tuple[File, ...]:
+    total, done = sum(each.size for each in found), 0
+    files, buffer = [], memoryview(bytearray(_PIECE_BYTES))
+    try:
+        for each in found:
+            in_folder, digest = each.name_in_folder is not None, hashlib.sha256()
+            with open_plain_file(each.path, follow_link=not in_folder) as file:
+                while count := file.readinto(buffer):
+                    digest.update(buffer[:count])
+                    done += count
+                    progress(done, total)
+            path = each.name_in_folder or each.path.replace(os.sep, "/")
+            files.append(File(path=path, sha256=digest.digest(), in_folder=in_folder))
+    finally:
+        progress(total, total)
+    return tuple(files)
+
+
+def _place_of(path: str) -> tuple[str, str]:
+    """Not the inode, nor where a link leads: a bundle that is also a script in the folder counts there."""
+    folder, name = os.path.split(path)
+    return os.path.realpath(folder), name
+
+
+def _walk(top: str) -> Iterator[FoundFile]:
+    """Skip nothing: what is not hashed would still be installed.  A link could lead elsewhere tomorrow."""
+    folders = [(top, "")]
+    while folders:
+        folder, prefix = folders.pop()
+        with reading(folder), os.scandir(folder) as entries:
+            for entry in entries:
+                name = prefix + entry.name
+                if entry.is_dir(follow_symlinks=False):
+                    folders.append((entry.path, f"{name}/"))
+                elif entry.is_file(follow_symlinks=False):
+                    yield FoundFile(path=entry.path, size=entry.stat().st_size, name_in_folder=name)
+                else:
+                    raise not_plain(entry.path)

@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Read and write the files that commands name.  None makes a command wait, or fills its memory."""
+
+import os
+import stat
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from io import FileIO
+from typing import Final
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.refusal import FormatError
+from quorumseal.terminal.foreign_text import as_word
+
+# Windows lacks the first two, and only Windows has the third.
+_NO_WAITING: Final[int] = getattr(os, "O_NONBLOCK", 0)
+_NO_LINK: Final[int] = getattr(os, "O_NOFOLLOW", 0)
+_BINARY: Final[int] = getattr(os, "O_BINARY", 0)
+
+
+def read_bytes(path: str, max_bytes: int) -> bytes:
+    with open_plain_file(path) as file:
+        # One byte more shows a file that is longer than it says.  A buffer of ``max_bytes`` would be slow.
+        data = file.read(min(os.fstat(file.fileno()).st_size, max_bytes) + 1)
+    if len(data) > max_bytes:
+        raise FormatError(f"it has more than {max_bytes:,} bytes")
+    return data
+
+
+@contextmanager
+def open_plain_file(path: str, *, follow_link: bool = True) -> Iterator[FileIO]:
+    """Refuse all but a plain file: a named pipe would wait for a writer, and a device may never end."""
+    with reading(path):
+        descriptor = os.open(path, os.O_RDONLY | _NO_WAITING | _BINARY | (0 if follow_link else _NO_LINK))
+        if not stat.S_ISREG(os.fstat(descriptor).st_mode):
+            os.close(descriptor)
+            raise not_plain(path)
+        with FileIO(descriptor) as file:
+            yield file
+
+
+@contextmanager
+def reading(path: str) -> Iterator[None]:
+    """Explain why the system cannot read a path."""
+    try:
+        yield
+    except OSError as error:
+        reason = f"{as_word(path)} cannot be read: {error.strerror}"
+        raise ExplainedError(
+            "usage.file", reason, "Check the name, and the folder that you are in."
+        ) from None
+
+
+def not_plain(path: str) -> ExplainedError:
+    return ExplainedError("usage.file", f"{as_word(path)} is not a plain file", "Put the file itself there.")
+
+
+def replace_file(path: str, data: bytes) -> None:
+    """Write a file in one step, so that a crash leaves the old or the new one.  Its owner and mode stay."""
+    target = os.path.realpath(path)
+    if os.path.exists(target) and not os.path.isfile(target):
+        raise not_plain(path)
+    draft = f"{target}.{os.urandom(8).hex()}.draft"
+    try:
+        with open(draft, "xb") as file:
+            if os.path.exists(target):
+                _copy_access(os.stat(target), draft)
+            file.write(data)
+            file.flush()
+            os.fsync(file.fileno())
+        os.replace(draft, target)
+    except OSError as error:
+        reason = f"{as_word(path)} cannot be written: {error.strerror}"
+        raise ExplainedError("usage.file", reason, "Check that you may write in its folder.") from None
+    finally:
+        with suppress(OSError):
+            os.remove(draft)
+
+
+def _copy_access(old: os.stat_result, path: str) -> None:
+    """A service must still be able to read a file that root has replaced."""
+    if hasattr(os, "geteuid") and os.geteuid() == 0:
+        os.chown(path, old.st_uid, old.st_gid, follow_symlinks=False)
+    os.chmod(path, stat.S_IMODE(old.st_mode))

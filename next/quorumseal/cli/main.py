@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Run a command: find it, parse its arguments, show a refusal, return the exit code."""
+
+import gc
+import os
+import sys
+from argparse import ArgumentParser, Namespace, RawDescriptionHelpFormatter
+from collections.abc import Sequence
+from functools import partial
+from importlib import import_module
+from typing import Final, NoReturn
+
+from quorumseal.cli.refusals import Exit, ExplainedError, draw_refusal, exit_code_of
+from quorumseal.cli.table import COMMANDS
+from quorumseal.terminal.foreign_text import as_word, visible
+from quorumseal.terminal.layout import Mark, align
+from quorumseal.terminal.screen import Screen, print_json
+
+_HELP_WIDTH: Final = 79
+
+
+def entry() -> NoReturn:
+    """Run the command of this process, and end the process without freeing its objects one by one.
+
+    Freeing them, and a garbage collection after every 700 new ones, would take a quarter of a verification.
+    """
+    gc.set_threshold(100_000, 20, 20)
+    sys.stdout.reconfigure(errors="backslashreplace")  # type: ignore[union-attr] # signs that it lacks
+    os._exit(main(sys.argv[1:]))
+
+
+def main(words: Sequence[str]) -> int:
+    """Run the command that these words follow ``quorumseal`` with, and return its exit code."""
+    try:
+        code = _answer(list(words))
+        sys.stdout.flush()
+    except KeyboardInterrupt:
+        Screen(sys.stderr).say(Mark.FAILED, "Interrupted.")
+        return Exit.INTERRUPTED
+    except BrokenPipeError:  # the reader, such as ``head``, has left: half an answer is no success
+        return Exit.USAGE
+    except OSError as error:  # commands explain their own files, so this is standard output
+        Screen(sys.stderr).say(Mark.FAILED, f"The answer cannot be written: {error.strerror}.")
+        return Exit.USAGE
+    return code
+
+
+def _answer(words: list[str]) -> int:
+    name = next((each for each in COMMANDS if words[: len(each.split())] == each.split()), None)
+    try:
+        return _run(name, words[len(name.split()) :]) if name else _answer_without_command(words)
+    except ExplainedError as refusal:
+        draw_refusal(refusal)
+        if name and "--json" in words:
+            print_json({COMMANDS[name].claim: False, **refusal.to_json()})
+        return exit_code_of(refusal.code)
+
+
+def _run(name: str, words: list[str]) -> int:
+    command = import_module(COMMANDS[name].module)
+    parser = _Parser(f"quorumseal {name}", command.ABOUT)
+    command.add_arguments(parser)
+    parser.add_argument("--json", action="store_true", help="write the answer as JSON")
+    # Only alone: among the files of ``verify *``, one called ``--help`` must not bring exit code 0.
+    if words in (["-h"], ["--help"]):
+        parser.print_help()
+        return Exit.DONE
+    code: int = command.run(parser.parse(words))
+    return code
+
+
+def _answer_without_command(words: list[str]) -> int:
+    if words == ["--version"]:
+        from importlib.metadata import version
+
+        sys.stdout.write(f"quorumseal {version('quorumseal')}\n")
+        return Exit.DONE
+    if words in ([], ["-h"], ["--help"], ["help"]):
+        listed = align([(f"  {name}", each.help) for name, each in COMMANDS.items()], _HELP_WIDTH)
+        about = "Quorumseal: a quorum of people approves each release; its users verify that."
+        sys.stdout.write("\n".join([about, "", *listed, "", "For details: quorumseal COMMAND --help", ""]))
+        return Exit.DONE if words else Exit.USAGE
+    from difflib import get_close_matches
+
+    close = get_close_matches(words[0], COMMANDS, n=1, cutoff=0.5)
+    next_step = f"Did you mean quorumseal {close[0]}?" if close else "quorumseal --help lists them."
+    raise ExplainedError("usage.arguments", f"There is no command {as_word(words[0])}", next_step)
+
+
+class _Parser(ArgumentParser):
+    def __init__(self, prog: str, about: str) -> None:
+        # With a width, argparse does not load ``shutil`` to ask for one.
+        formatter = partial(RawDescriptionHelpFormatter, max_help_position=24, width=_HELP_WIDTH)
+        super().__init__(
+            prog, description=about, formatter_class=formatter, allow_abbrev=False, add_help=False
+        )
+
+    def parse(self, words: Sequence[str]) -> Namespace:
+        """Parse words whose positional arguments may stand before and after options.
+
+        ``parse_intermixed_args`` alone would be slower, and refuse ``--json -- -file``.
+        """
+        arguments, unread = self.parse_known_args(words)
+        return self.parse_intermixed_args(words) if unread else arguments
+
+    def error(self, message: str) -> NoReturn:
+        reason = f"{self.prog}: {visible(message)}"
+        raise ExplainedError("usage.arguments", reason, f"{self.prog} --help says what it takes.")

@@ -1,0 +1,28 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Options that several commands take."""
+
+import re
+from argparse import ArgumentParser, ArgumentTypeError
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Final
+
+from quorumseal.terminal.times import time_text
+
+_RFC_3339: Final = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:[0-5]\d)"
+
+
+def add_at_option(parser: ArgumentParser) -> None:
+    parser.add_argument("--at", type=_read_time, metavar="TIME", help="judge as of this time, not of now")
+
+
+def at_warnings(at: datetime | None) -> tuple[str, ...]:
+    """Return what a screen must say if ``--at`` was given."""
+    return () if at is None else (f"Judged as of {time_text(at)}, because of --at.",)
+
+
+def _read_time(text: str) -> datetime:
+    with suppress(ValueError, OverflowError):
+        if re.fullmatch(_RFC_3339, text.upper(), re.ASCII):
+            return datetime.fromisoformat(text.upper()).astimezone(UTC)
+    raise ArgumentTypeError("write a time like 2027-01-04T09:00:00Z")

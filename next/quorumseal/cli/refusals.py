@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How a command ends without success: an exit code for scripts, a sentence and a next step for people."""
+
+import sys
+from collections.abc import Mapping, Sequence
+from enum import IntEnum
+from typing import Final
+
+from quorumseal.refusal import Fact, Refusal
+from quorumseal.terminal.layout import Mark
+from quorumseal.terminal.screen import Screen
+
+
+class Exit(IntEnum):
+    """The exit codes of all commands.  They never change."""
+
+    DONE = 0
+    DEFECT = 1
+    USAGE = 2
+    REFUSED = 3
+    REVOKED = 4
+    WAITING = 5
+    PROVISIONAL = 6
+    CANNOT_TELL = 7
+    INTERRUPTED = 130
+
+
+_EXITS: Final = {
+    "release.revoked": Exit.REVOKED,
+    "release.revoked_key": Exit.REVOKED,
+    "release.held": Exit.REVOKED,
+    "release.lapsed": Exit.REVOKED,
+    "release.provisional": Exit.PROVISIONAL,
+    "status.missing": Exit.CANNOT_TELL,
+    "status.stale": Exit.CANNOT_TELL,
+    "clock.behind": Exit.CANNOT_TELL,
+}
+
+
+def exit_code_of(code: str) -> Exit:
+    """Return the exit code of a refusal's code."""
+    return Exit.USAGE if code.startswith("usage.") else _EXITS.get(code, Exit.REFUSED)
+
+
+class ExplainedError(Refusal):
+    """A refusal in words.  These are safe to show; its facts are still foreign."""
+
+    def __init__(
+        self,
+        code: str,
+        reason: str,
+        next_step: str,
+        *,
+        facts: Mapping[str, Fact] | None = None,
+        details: Sequence[tuple[str, str]] = (),
+    ) -> None:
+        super().__init__(code, **(facts or {}))
+        self.reason, self.next_step, self.details = reason, next_step, details
+        self.lead = ""
+        """What the reason means for the person who asked, such as ``Do not use widget.tar.gz``."""
+        self.warnings: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        return f"{self.lead}: {self.reason}" if self.lead else self.reason
+
+    def to_json(self) -> dict[str, object]:
+        words = {"reason": self.reason, "next_step": self.next_step, "warnings": self.warnings}
+        return {"code": self.code, "exit": int(exit_code_of(self.code)), **words}
+
+
+def draw_refusal(refusal: ExplainedError) -> None:
+    """Write to standard error, so that no script takes it for an answer."""
+    screen = Screen(sys.stderr)
+    screen.say(Mark.UNKNOWN if exit_code_of(refusal.code) is Exit.CANNOT_TELL else Mark.FAILED, f"{refusal}.")
+    screen.facts(refusal.details)
+    for warning in refusal.warnings:
+        screen.say(Mark.WARNING, warning)
+    screen.add(f"{refusal.next_step} [{refusal.code}]")

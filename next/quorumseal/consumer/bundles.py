@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which bundles beside a file are worth trying, and whether a bundle's name is honest."""
+
+import binascii
+import os
+import re
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from itertools import islice
+from typing import Final
+
+from quorumseal.cli.files import read_bytes, reading
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject, read_payload
+from quorumseal.kernel.files import without_browser_marks
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.verifier import Question
+from quorumseal.refusal import Refusal, require
+
+SUFFIX: Final = ".quorumseal.json"
+# Anybody may have filled the folder.  Beyond these limits the consumer must name the bundle.
+MAX_BUNDLES: Final = 10_000
+MAX_BYTES_SEARCHED: Final = 64 << 20
+MAX_BUNDLES_TRIED: Final = 100
+MAX_BYTES_TRIED: Final = MAX_DOCUMENT_BYTES
+
+_FIRST_PAYLOAD: Final = b'"payload":"'
+"""A bundle has one spelling, in which the request's comes first.  So a search parses no bundle."""
+
+
+def find_bundles(folder: str, question: Question) -> list[str]:
+    """Return the bundles to try, a release before a break-glass.  Nothing here is verified."""
+    sizes = _list_bundles(folder)
+    if len(sizes) == 1:
+        return list(sizes)
+    require(len(sizes) <= MAX_BUNDLES and sum(sizes.values()) <= MAX_BYTES_SEARCHED, "usage.bundles")
+    payloads = {path: _peek_at_request(path) for path in sorted(sizes, key=os.fsencode)}
+    named = {"product": question.product, "version": question.version}
+
+    def requests_with(text: bytes, fits: Callable[[Subject], bool]) -> Iterator[tuple[str, Request]]:
+        texts = [
+            text,
+            *(os.fsencode(f'"{field}":"{value}"') for field, value in named.items() if value is not None),
+        ]
+        likely = {path: each for path, each in payloads.items() if all(part in each for part in texts)}
+        for path, request in _read_requests(likely, sizes):
+            is_named = question.product in (None, request.product) and question.version in (
+                None,
+                request.version,
+            )
+            if is_named and any(map(fits, request.artifacts)):
+                yield path, request
+
+    first = question.files[0]
+    same_bytes = dict(
+        requests_with(first.sha256.hex().encode(), lambda each: each.digest.sha256 == first.sha256)
+    )
+    if same_bytes:
+        return sorted(same_bytes, key=lambda path: same_bytes[path].action is not Action.RELEASE)
+
+    # None of these can be accepted, so the first is enough to say why.
+    name = first.path.rpartition("/")[2]
+    same_name = requests_with(
+        os.fsencode(name).replace(b'"', rb"\""), lambda each: each.name.rpartition("/")[2] == name
+    )
+    return [path for path, _ in islice(same_name, 1)]
+
+
+def check_bundle_name(path: str, request: Request) -> None:
+    """Refuse a name that promises another release: people read it, and nobody signed it."""
+    product, version = request.product, request.version
+    name = without_browser_marks(os.path.basename(path)).removesuffix(SUFFIX)
+    name = name.replace("%40", "@")  # as ``curl -O`` saves it
+    if "@" in name:
+        is_honest = name.split("@")[:2] == [product, version]
+    elif re.search("[0-9]", name.removeprefix(product)):  # people write a version in many ways
+        honest = rf"({re.escape(product)})?[-_. ]?v?{re.escape(version)}(\.json)?"
+        is_honest = re.fullmatch(honest, name) is not None
+    else:
+        is_honest = True
+    require(is_honest, "release.other", holds=f"{product} {version}")
+
+
+def _list_bundles(folder: str) -> dict[str, int]:
+    """Return their sizes by their paths; stop at one too many."""
+    with reading(folder), os.scandir(folder or os.curdir) as entries:
+        bundles = (each for each in entries if each.name.endswith(SUFFIX) and os.path.isfile(each.path))
+        return {
+            os.path.join(folder, each.name): each.stat().st_size for each in islice(bundles, MAX_BUNDLES + 1)
+        }
+
+
+def _peek_at_request(path: str) -> bytes:
+    """Return nothing for a file that is no bundle: it must not hide the others."""
+    try:
+        rest = read_bytes(path, MAX_DOCUMENT_BYTES).partition(_FIRST_PAYLOAD)[2]
+        return binascii.a2b_base64(rest.partition(b'"')[0])
+    except (Refusal, binascii.Error):
+        return b""
+
+
+def _read_requests(payloads: Mapping[str, bytes], sizes: Mapping[str, int]) -> Iterator[tuple[str, Request]]:
+    spent = 0
+    for tried, (path, payload) in enumerate(payloads.items()):
+        spent += sizes[path]
+        require(tried < MAX_BUNDLES_TRIED and spent <= MAX_BYTES_TRIED, "usage.bundles")
+        with suppress(Refusal):
+            yield path, read_payload(payload, Request)

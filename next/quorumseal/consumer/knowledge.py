@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a consumer knows before any bundle: their trust file, and the status files at hand."""
+
+import os
+from typing import Final
+
+from quorumseal.cli.files import read_bytes
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.consumer.explanations import explaining
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.status import VerifiedStatus, merge_statuses, open_status
+from quorumseal.kernel.trust import Trust, read_trust
+from quorumseal.terminal.foreign_text import as_word, visible
+from quorumseal.value import Value, replace
+
+FETCH_SECONDS: Final = 15
+FETCHED: Final = "status_url"
+"""What messages call a fetched status: its address may hold a secret."""
+
+
+class Knowledge(Value):
+    """Whom a consumer trusts, and what has happened there."""
+
+    trust: Trust
+    """With ``status_required`` as it holds for this run."""
+    status: VerifiedStatus | None
+    """All of them, merged."""
+    looks_beside: bool
+    warnings: tuple[str, ...] = ()
+
+
+def gather_knowledge(trust_path: str, status_path: str | None, *, offline: bool) -> Knowledge:
+    """Open the trust file, the named or fetched status, and the kept one."""
+    trust = read_trust_file(trust_path)
+    url = None if offline else trust.status_url
+    trust = replace(trust, status_required=trust.status_required or url is not None)
+    statuses, warnings = [], []
+    if status_path is not None:
+        statuses.append(read_status_file(status_path, trust))
+    elif url is not None:
+        try:
+            data = fetch_status(url, trust)
+        except ExplainedError as failure:  # a kept status may still be fresh
+            warnings.append(f"{failure.reason}.")
+        else:
+            statuses.append(open_status_file(data, FETCHED, trust))
+    kept = kept_status_path(trust_path)
+    if os.path.lexists(kept):
+        statuses.append(read_status_file(kept, trust))
+    with explaining(organisation=trust.organisation, document=kept):
+        status = merge_statuses(statuses) if statuses else None
+    looks_beside = status_path is None and url is None
+    return Knowledge(trust=trust, status=status, looks_beside=looks_beside, warnings=tuple(warnings))
+
+
+def add_status_beside(known: Knowledge, folder: str) -> Knowledge:
+    """Pass over a false one: whoever put it there could as well have left it out."""
+    path = os.path.join(folder, "status.json")
+    if not known.looks_beside or not os.path.lexists(path):
+        return known
+    try:
+        beside = read_status_file(path, known.trust)
+    except ExplainedError as refusal:
+        warning = f"Passed over {as_word(path)}: {refusal.reason}."
+        return replace(known, warnings=(*known.warnings, warning))
+    with explaining(organisation=known.trust.organisation, document=path):
+        return replace(known, status=merge_statuses([beside, known.status] if known.status else [beside]))
+
+
+def kept_status_path(trust_path: str) -> str:
+    return trust_path.removesuffix(".json") + ".status.json"
+
+
+def read_trust_file(path: str) -> Trust:
+    with explaining(organisation="the organisation", document=path, kind="a trust file"):
+        return read_trust(read_bytes(path, MAX_DOCUMENT_BYTES))
+
+
+def read_status_file(path: str, trust: Trust) -> VerifiedStatus:
+    return open_status_file(read_status_bytes(path, trust), path, trust)
+
+
+def read_status_bytes(path: str, trust: Trust) -> bytes:
+    with explaining(organisation=trust.organisation, document=path):
+        return read_bytes(path, MAX_DOCUMENT_BYTES)
+
+
+def open_status_file(data: bytes, name: str, trust: Trust) -> VerifiedStatus:
+    with explaining(organisation=trust.organisation, document=name, kind="a status file"):
+        return open_status(data, trust)
+
+
+def fetch_status(url: str, trust: Trust) -> bytes:
+    from quorumseal.cli.http_client import NoAnswerError, fetch  # as slow to load as all the rest
+
+    try:
+        return fetch(url, max_bytes=MAX_DOCUMENT_BYTES, seconds=FETCH_SECONDS)
+    except NoAnswerError as error:
+        reason = f"The server at status_url gave no status file: {visible(str(error))}"
+        next_step = f"Try again later, or get {trust.organisation}'s status.json and name it with --status."
+        raise ExplainedError("status.missing", reason, next_step) from None

@@ -1,0 +1,131 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A list of files to verify, each perhaps with its own bundle, trust file, product and version."""
+
+import os
+from collections import defaultdict
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from typing import TypeAlias
+
+from quorumseal.artifacts.digests import FoundFile, find_file, hash_files
+from quorumseal.cli.files import read_bytes
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.consumer.knowledge import Knowledge, add_status_beside, gather_knowledge
+from quorumseal.consumer.verification import Terms, Verified, folder_of, judge
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.files import File
+from quorumseal.proofs.strict_json.document import read_json
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.refusal import FormatError
+from quorumseal.terminal.foreign_text import as_word, visible
+from quorumseal.terminal.screen import Progress
+from quorumseal.value import Value, replace
+
+Result: TypeAlias = Verified | ExplainedError
+
+
+class Listed(Value):
+    """One file of a manifest."""
+
+    path: str
+    trust: str
+    terms: Terms
+
+
+_Results: TypeAlias = Iterator[tuple[Listed, Result]]
+
+
+def read_manifest(path: str, trust: str | None, terms: Terms) -> list[Listed]:
+    """Paths are relative to the manifest.  What an entry leaves out comes from the command line."""
+    try:
+        fields = Fields(
+            read_json(read_bytes(path, MAX_DOCUMENT_BYTES), max_bytes=MAX_DOCUMENT_BYTES), "manifest"
+        )
+        listed = [_read_entry(each, folder_of(path), trust, terms) for each in fields.objects("artifacts")]
+        fields.require_all_read()
+        if not listed:
+            raise FormatError("it lists nothing")
+    except FormatError as error:
+        reason = f"{as_word(path)} cannot be used as a manifest ({visible(str(error.facts['detail']))})"
+        raise ExplainedError(
+            "usage.manifest", reason, "The consumer's manual shows how to write one."
+        ) from None
+    return listed
+
+
+def verify_manifest(listed: Sequence[Listed], progress: Progress) -> list[tuple[Listed, Result]]:
+    """Return a result for each entry, in their order.  Each trust file and status is opened once."""
+    results: dict[Listed, Result] = {}
+    found: dict[Listed, FoundFile] = {}
+    for each in listed:
+        try:
+            found[each] = find_file(each.path)
+        except ExplainedError as refusal:
+            results[each] = refusal
+    files = dict(zip(found, hash_files(list(found.values()), progress), strict=True))
+    for group in _group(files, lambda each: each.trust):
+        try:
+            results.update(_verify_under_one_trust(group, files))
+        except ExplainedError as refusal:
+            results.update(dict.fromkeys(group, refusal))
+    return [(each, results[each]) for each in listed]
+
+
+def _read_entry(fields: Fields, folder: str, trust: str | None, terms: Terms) -> Listed:
+    def path_in(name: str) -> str:
+        text = fields.text(name)
+        if not text or "\0" in text:
+            raise fields.invalid_field(name, "a path")
+        return os.path.join(folder, text)
+
+    def agreed(name: str, asked: str | None) -> str | None:
+        """A list must not demand less than the command line."""
+        if name in fields and asked not in (None, fields.text(name)):
+            raise fields.invalid_field(name, f"what --{name} says")
+        return fields.text(name) if name in fields else asked
+
+    fields.require_constant("type", "file")
+    trust = path_in("public_key") if "public_key" in fields else trust
+    if trust is None:
+        raise FormatError(f"{fields.path('public_key')} is missing, and so is --trust")
+    own = replace(
+        terms,
+        bundle=path_in("signature") if "signature" in fields else terms.bundle,
+        product=agreed("product", terms.product),
+        version=agreed("version", terms.version),
+    )
+    return Listed(path=path_in("path"), trust=trust, terms=own)
+
+
+def _verify_under_one_trust(listed: Sequence[Listed], files: dict[Listed, File]) -> _Results:
+    first = listed[0]
+    gathered = gather_knowledge(first.trust, first.terms.status, offline=first.terms.offline)
+    for neighbours in _group(listed, lambda each: folder_of(each.path)):
+        known = add_status_beside(gathered, folder_of(neighbours[0].path))
+        for alike in _group(neighbours, lambda each: each.terms):
+            yield from _verify_together(alike, files, known)
+
+
+def _verify_together(listed: Sequence[Listed], files: dict[Listed, File], known: Knowledge) -> _Results:
+    """Verify a bundle once for all its files.  If only some may be at fault, halve them to find which."""
+    terms, half = listed[0].terms, len(listed) // 2
+    result: Result
+    try:
+        result = judge(tuple(files[each] for each in listed), folder_of(listed[0].path), known, terms)
+    except ExplainedError as refusal:
+        result = refusal.with_traceback(None)
+    if (
+        half
+        and isinstance(result, ExplainedError)
+        and (terms.bundle is None or result.code.startswith("artifact."))
+    ):
+        yield from _verify_together(listed[:half], files, known)
+        yield from _verify_together(listed[half:], files, known)
+    else:
+        yield from ((each, result) for each in listed)
+
+
+def _group(listed: Iterable[Listed], key: Callable[[Listed], Hashable]) -> Iterable[list[Listed]]:
+    groups = defaultdict(list)
+    for each in listed:
+        groups[key(each)].append(each)
+    return groups.values()

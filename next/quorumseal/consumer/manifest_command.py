@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal verify --manifest``: one answer for people, for programs, and for a pipeline's test report."""
+
+import sys
+from argparse import Namespace
+from collections.abc import Sequence
+from datetime import datetime
+from html import escape
+from typing import Final, TypeAlias
+
+from quorumseal.cli.files import replace_file
+from quorumseal.cli.options import at_warnings
+from quorumseal.cli.refusals import Exit, ExplainedError, exit_code_of
+from quorumseal.consumer.manifest import Listed, Result, read_manifest, verify_manifest
+from quorumseal.consumer.verification import Terms, Verified
+from quorumseal.consumer.verified_screen import revocations_line, verified_json
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.layout import Mark
+from quorumseal.terminal.screen import Screen, print_json, progress_meter
+from quorumseal.terminal.times import time_text
+
+MAX_SHOWN: Final = 20
+
+_Results: TypeAlias = Sequence[tuple[Listed, Result]]
+
+
+def run_manifest(arguments: Namespace, terms: Terms) -> int:
+    if arguments.paths or arguments.explain:
+        reason = "--manifest takes neither paths nor --explain"
+        raise ExplainedError("usage.arguments", reason, "Put the files into the list, or verify them apart.")
+    listed = read_manifest(arguments.manifest, arguments.trust, terms)
+    results = verify_manifest(listed, progress_meter("Hashing"))
+    refused = [(each, result) for each, result in results if isinstance(result, ExplainedError)]
+    verified = [(each, result) for each, result in results if isinstance(result, Verified)]
+    warnings = [
+        *dict.fromkeys(text for _, each in results for text in each.warnings),
+        *at_warnings(arguments.at),
+    ]
+    # The lowest exit code is the gravest: a break-glass must not hide a forgery.
+    code = min((refusal.code for _, refusal in refused), key=exit_code_of, default=None)
+
+    if arguments.junit is not None:
+        replace_file(arguments.junit, _junit_xml(results).encode())
+    if arguments.json:
+        rows = [{"path": each.path, **_result_json(result)} for each, result in results]
+        print_json({"verified": not refused, "code": code, "artifacts": rows, "warnings": warnings})
+    elif refused:
+        _draw_refused(refused, len(results), warnings)
+    else:
+        _draw_verified(verified, warnings, at=terms.at)
+    return Exit.DONE if code is None else exit_code_of(code)
+
+
+def _draw_refused(
+    refused: Sequence[tuple[Listed, ExplainedError]], total: int, warnings: Sequence[str]
+) -> None:
+    screen = Screen(sys.stderr)
+    screen.say(Mark.FAILED, f"Not verified: {len(refused):,} of {total:,}. Do not use these:")
+    shown = refused[:MAX_SHOWN]
+    screen.facts((as_word(each.path), f"{refusal.reason} [{refusal.code}]") for each, refusal in shown)
+    _draw_rest(screen, len(refused), warnings)
+    for next_step in dict.fromkeys(refusal.next_step for _, refusal in shown):
+        screen.add(next_step)
+
+
+def _draw_verified(
+    verified: Sequence[tuple[Listed, Verified]], warnings: Sequence[str], *, at: datetime
+) -> None:
+    screen = Screen(sys.stdout)
+    if provisional := sum(result.provisional_until is not None for _, result in verified):
+        screen.say(Mark.WARNING, f"Verified: {len(verified):,}, but {provisional:,} only as a break-glass")
+    else:
+        screen.say(Mark.PROVED, f"Verified: {len(verified):,} of {len(verified):,}")
+    screen.facts((as_word(each.path), _release_text(result)) for each, result in verified[:MAX_SHOWN])
+    _draw_rest(screen, len(verified), warnings)
+    for mark, text in dict.fromkeys(revocations_line(result.known, at=at) for _, result in verified):
+        screen.say(mark, text)
+
+
+def _draw_rest(screen: Screen, count: int, warnings: Sequence[str]) -> None:
+    if count > MAX_SHOWN:
+        screen.add(f"and {count - MAX_SHOWN:,} more; --json has them all")
+    for warning in warnings:
+        screen.say(Mark.WARNING, warning)
+
+
+def _release_text(verified: Verified) -> str:
+    text, until = f"{verified.product} {verified.version}", verified.provisional_until
+    return f"{text}, only until {time_text(until)}" if until else text
+
+
+def _result_json(result: Result) -> dict[str, object]:
+    return verified_json(result) if isinstance(result, Verified) else {"verified": False, **result.to_json()}
+
+
+def _junit_xml(results: _Results) -> str:
+    """Names are spelt as on a screen: XML cannot carry control characters, even escaped."""
+    failures = sum(isinstance(result, ExplainedError) for _, result in results)
+    lines = [f'<testsuite name="quorumseal verify" tests="{len(results)}" failures="{failures}">']
+    for each, result in results:
+        case = f'<testcase classname="quorumseal" name="{escape(as_word(each.path))}"'
+        if isinstance(result, Verified):
+            lines.append(f"{case}/>")
+        else:
+            lines.append(
+                f'{case}><failure type="{result.code}" message="{escape(result.reason)}"/></testcase>'
+            )
+    return "\n".join(['<?xml version="1.0" encoding="UTF-8"?>', *lines, "</testsuite>", ""])

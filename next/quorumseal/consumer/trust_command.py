@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal trust update``."""
+
+import json
+import os
+import sys
+from argparse import ArgumentParser, Namespace
+from datetime import UTC, datetime
+from typing import Final
+
+from quorumseal.cli.files import replace_file
+from quorumseal.cli.options import add_at_option, at_warnings
+from quorumseal.cli.refusals import Exit, ExplainedError, exit_code_of
+from quorumseal.consumer.explanations import explaining
+from quorumseal.consumer.knowledge import (
+    FETCHED,
+    fetch_status,
+    kept_status_path,
+    open_status_file,
+    read_status_bytes,
+    read_status_file,
+    read_trust_file,
+)
+from quorumseal.kernel.status import VerifiedStatus, check_fresh, merge_statuses
+from quorumseal.kernel.trust import Trust
+from quorumseal.proofs.strict_json.values import instant_text
+from quorumseal.refusal import Refusal, require
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.layout import Mark
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.times import distance_text, time_text
+from quorumseal.value import Value, replace
+
+ABOUT: Final = """\
+Move a trust file on to the root and policy of a fresh status file, and keep
+that beside it. From then on, people who have left cannot deceive you with
+their old keys, and no mirror can make you forget a revocation.
+
+  quorumseal trust update --trust trust.json --status status.json"""
+
+
+class Update(Value):
+    """A trust file before and after, and the status that is kept with it."""
+
+    before: Trust
+    after: Trust
+    status: VerifiedStatus
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("--trust", metavar="FILE", default="trust.json", help="default: trust.json")
+    parser.add_argument("--status", metavar="FILE", help="default: fetch the trust file's status_url")
+    add_at_option(parser)
+
+
+def run(arguments: Namespace) -> int:
+    at, warnings = arguments.at or datetime.now(UTC), at_warnings(arguments.at)
+    try:
+        update = update_trust(arguments.trust, arguments.status, at=at)
+    except ExplainedError as refusal:
+        refusal.lead = "" if exit_code_of(refusal.code) is Exit.USAGE else "Nothing was changed"
+        refusal.warnings += warnings
+        raise
+    if arguments.json:
+        print_json({**_update_json(update), "warnings": warnings})
+    else:
+        _draw_update(update, arguments.trust, warnings, at=at)
+    return Exit.DONE
+
+
+def update_trust(trust_path: str, status_path: str | None, *, at: datetime) -> Update:
+    trust, kept_path = read_trust_file(trust_path), kept_status_path(trust_path)
+    data, name = _get_status(status_path, trust), status_path or FETCHED
+    offered = open_status_file(data, name, trust)
+    kept = read_status_file(kept_path, trust) if os.path.lexists(kept_path) else None
+    with explaining(organisation=trust.organisation, document=name, now=at):
+        check_fresh(offered, trust, at=at)
+        require(trust.oldest_policy in (None, *offered.policy.lineage), "policy.too_old")
+        status = offered if kept is None else _choose_status(offered, kept, at)
+
+    # The status first: it also holds under the old root, so a crash in between does no harm.
+    if status is offered:
+        replace_file(kept_path, data)
+    moved = replace(trust, root=status.policy.root, oldest_policy=status.policy.digest)
+    if moved != trust:
+        replace_file(
+            trust_path, json.dumps({"_type": Trust.TYPE, **moved.to_json()}, indent=2).encode() + b"\n"
+        )
+    return Update(before=trust, after=moved, status=status)
+
+
+def _get_status(path: str | None, trust: Trust) -> bytes:
+    if path is not None:
+        return read_status_bytes(path, trust)
+    if trust.status_url is None:
+        next_step = f"Get {trust.organisation}'s newest status.json, and name it with --status."
+        raise ExplainedError("usage.arguments", "Your trust file has no status_url", next_step)
+    return fetch_status(trust.status_url, trust)
+
+
+def _choose_status(offered: VerifiedStatus, kept: VerifiedStatus, at: datetime) -> VerifiedStatus:
+    """S4.  Only one is kept, so it must be the one that decides, and know all that the other knew."""
+    newest = merge_statuses([offered, kept])
+    require(kept.policy.digest in offered.policy.lineage, "policy.too_old")
+    if replace(newest, revocations=offered.revocations) != offered:
+        return kept
+    for forgotten in (each.revocation for each in kept.revocations - offered.revocations):
+        if forgotten and (forgotten.until is None or at < forgotten.until):
+            raise Refusal("status.forgets", release=f"{forgotten.product} {forgotten.version}")
+    return offered
+
+
+def _draw_update(update: Update, path: str, warnings: tuple[str, ...], *, at: datetime) -> None:
+    screen, status, organisation = Screen(sys.stdout), update.status, update.after.organisation
+    how = "already has" if update.after == update.before else "now has"
+    screen.say(Mark.PROVED, f"{as_word(path)} {how} {organisation}'s root and policy of this status file")
+    screen.facts([("root", status.policy.root), ("policy", status.policy.digest)])
+    when = f"{time_text(status.as_of)} ({distance_text(status.as_of, at=at)})"
+    screen.say(Mark.FACT, f"{as_word(kept_status_path(path))} keeps all revocations up to {when}")
+    for warning in warnings:
+        screen.say(Mark.WARNING, warning)
+    screen.say(
+        Mark.UNKNOWN,
+        f"Whether others see the same: compare both digests with a second source at {organisation}",
+    )
+
+
+def _update_json(update: Update) -> dict[str, object]:
+    return {
+        "trusted": True,
+        "changed": update.after != update.before,
+        "root": update.after.root,
+        "oldest_policy": update.after.oldest_policy,
+        "revocations_known_until": instant_text(update.status.as_of),
+    }

@@ -1,0 +1,177 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal.verify()``: from paths to the kernel's answer."""
+
+import os
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from datetime import UTC, datetime
+from typing import TypeAlias
+
+from quorumseal.artifacts.digests import find_files, hash_files
+from quorumseal.cli.files import read_bytes
+from quorumseal.cli.refusals import Exit, ExplainedError, exit_code_of
+from quorumseal.consumer.bundles import check_bundle_name, find_bundles
+from quorumseal.consumer.explanations import explaining
+from quorumseal.consumer.knowledge import Knowledge, add_status_beside, gather_knowledge
+from quorumseal.kernel import verifier
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.files import File
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.verifier import Question, VerifiedRelease
+from quorumseal.refusal import require
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Progress, no_progress
+from quorumseal.value import Value
+
+AnyPath: TypeAlias = str | os.PathLike[str]
+
+
+class Terms(Value):
+    """The options of ``quorumseal verify``, but for the trust file."""
+
+    bundle: str | None
+    status: str | None
+    product: str | None
+    version: str | None
+    renamed: bool
+    allow_break_glass: bool
+    offline: bool
+    at: datetime
+
+
+class Verified(Value):
+    """Files that may be used, and why."""
+
+    files: tuple[File, ...]
+    bundle: str
+    release: VerifiedRelease
+    known: Knowledge
+
+    @property
+    def request(self) -> Request:
+        return self.release.commit.ceremony.request
+
+    @property
+    def product(self) -> str:
+        return self.request.product
+
+    @property
+    def version(self) -> str:
+        return self.request.version
+
+    @property
+    def provisional_until(self) -> datetime | None:
+        """The end of a break-glass."""
+        return self.release.commit.ceremony.until
+
+    @property
+    def revocations_known_until(self) -> datetime | None:
+        """Up to when witnesses confirm that it is not revoked; None without a status file."""
+        return self.known.status.as_of if self.known.status else None
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        return self.known.warnings
+
+
+def verify(
+    *paths: AnyPath,
+    trust: AnyPath,
+    bundle: AnyPath | None = None,
+    status: AnyPath | None = None,
+    product: str | None = None,
+    version: str | None = None,
+    renamed: bool = False,
+    allow_break_glass: bool = False,
+    offline: bool = False,
+    at: datetime | None = None,
+) -> Verified:
+    """Return the release that these files or folders are, as ``quorumseal verify`` does; print nothing.
+
+    Otherwise raise a ``quorumseal.Refusal``, with a stable ``code`` and a sentence as its text.
+    """
+    if at is not None and at.utcoffset() is None:
+        raise ValueError("at needs a time zone")
+    terms = Terms(
+        bundle=None if bundle is None else os.fspath(bundle),
+        status=None if status is None else os.fspath(status),
+        product=product,
+        version=version,
+        renamed=renamed,
+        allow_break_glass=allow_break_glass,
+        offline=offline,
+        at=at or datetime.now(UTC),
+    )
+    return verify_paths([os.fspath(path) for path in paths], os.fspath(trust), terms, no_progress)
+
+
+def verify_paths(paths: Sequence[str], trust: str, terms: Terms, progress: Progress) -> Verified:
+    if not paths:
+        raise ExplainedError("usage.arguments", "There is nothing to verify", "Name a file or a folder.")
+    named = (path for path in (trust, terms.bundle, terms.status) if path is not None)
+    found, beside = find_files(paths, excluded=named), folder_of(paths[0])
+    with _leading(name_paths(paths)):
+        known = add_status_beside(gather_knowledge(trust, terms.status, offline=terms.offline), beside)
+        return judge(hash_files(found, progress), beside, known, terms)
+
+
+def judge(files: tuple[File, ...], beside: str, known: Knowledge, terms: Terms) -> Verified:
+    """Return what the first bundle that is accepted proves; otherwise refuse as the first by name does."""
+    question = Question(
+        files=files,
+        product=terms.product,
+        version=terms.version,
+        renamed=terms.renamed,
+        allow_break_glass=terms.allow_break_glass,
+    )
+    refusals: dict[str, ExplainedError] = {}
+    try:
+        with explaining(organisation=known.trust.organisation):
+            bundles = find_bundles(beside, question) if terms.bundle is None else [terms.bundle]
+            require(bool(bundles), "bundle.missing")
+        for bundle in bundles:
+            try:
+                return _judge_by(bundle, question, known, terms.at)
+            except ExplainedError as refusal:
+                refusals[bundle] = refusal.with_traceback(None)  # which holds the whole bundle
+        raise refusals[min(refusals, key=os.fsencode)]
+    except ExplainedError as refusal:
+        refusal.warnings += known.warnings
+        raise
+
+
+def folder_of(path: str) -> str:
+    """Return the folder that holds a file or folder; the present one is the empty text."""
+    folder = os.path.normpath(os.path.join(path, os.pardir))
+    return "" if folder == os.curdir else folder
+
+
+def name_paths(paths: Sequence[str]) -> str:
+    return as_word(paths[0]) if len(paths) == 1 else "these files"
+
+
+def _judge_by(bundle: str, question: Question, known: Knowledge, at: datetime) -> Verified:
+    wanted = " ".join(filter(None, (question.product, question.version)))
+    with explaining(
+        organisation=known.trust.organisation,
+        document=bundle,
+        kind="a bundle",
+        now=at,
+        wanted=f"a release of {wanted}" if wanted else "a release",
+    ):
+        data = read_bytes(bundle, MAX_DOCUMENT_BYTES)
+        release = verifier.verify(data, known.trust, question, status=known.status, at=at)
+        if not question.renamed:
+            check_bundle_name(bundle, release.commit.ceremony.request)
+    return Verified(files=question.files, bundle=bundle, release=release, known=known)
+
+
+@contextmanager
+def _leading(what: str) -> Iterator[None]:
+    """Begin a refusal with what it means for the files."""
+    try:
+        yield
+    except ExplainedError as refusal:
+        leads = {Exit.USAGE: "", Exit.CANNOT_TELL: f"Cannot tell now whether {what} may be used"}
+        refusal.lead = leads.get(exit_code_of(refusal.code), f"Do not use {what}")
+        raise

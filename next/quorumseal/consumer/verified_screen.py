@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: Apache-2.0
+"""That files were approved, for people and as JSON."""
+
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+
+from quorumseal.consumer.knowledge import Knowledge
+from quorumseal.consumer.verification import Verified, name_paths
+from quorumseal.kernel.statements import Approval
+from quorumseal.kernel.status import check_fresh
+from quorumseal.proofs.strict_json.values import instant_text
+from quorumseal.refusal import Refusal
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.layout import Mark
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.times import day_text, distance_text, time_text
+
+
+def draw_verified(screen: Screen, verified: Verified, paths: Sequence[str]) -> None:
+    release, organisation = verified.release, verified.known.trust.organisation
+    what = f"{name_paths(paths)} is" if len(paths) == 1 else f"These {len(verified.files):,} files are from"
+    what, day = f"{what} {verified.product} {verified.version}", day_text(release.commit.entry.at)
+    if until := verified.provisional_until:
+        how = f"a break-glass release by {organisation} of {day}. It counts only until {time_text(until)}."
+        screen.say(Mark.WARNING, f"{what}, {how}")
+    else:
+        screen.say(Mark.PROVED, f"{what}, as {organisation} approved it on {day}")
+
+    def person(name: str) -> str:
+        return f"{name} (by passkey)" if name in release.tally.by_passkey else name
+
+    screen.facts((each.role, ", ".join(map(person, each.signers))) for each in release.tally.seats)
+    if waivers := verified.request.waivers:
+        screen.say(Mark.WARNING, f"They waived these checks: {', '.join(sorted(waivers))}")
+    for file, artifact in zip(verified.files, release.artifacts, strict=True):
+        if not f"/{file.path}".endswith(f"/{artifact.name}"):
+            screen.say(Mark.FACT, f"{as_word(file.path)} was approved as {as_word(artifact.name)}")
+
+
+def draw_grounds(screen: Screen, verified: Verified) -> None:
+    """Draw the digests and keys that the answer rests on."""
+    release, request = verified.release, verified.request
+    ceremony = release.commit.ceremony
+    screen.say(Mark.FACT, "Files")
+    screen.facts((as_word(each.path), f"sha256:{each.sha256.hex()}") for each in verified.files)
+    screen.say(Mark.FACT, "Keys of those who asked and approved")
+    screen.facts([(f"{request.signer} asked", ceremony.request_key.id), *_keys_of_approvals(verified)])
+    screen.say(Mark.FACT, f"From {as_word(verified.bundle)}")
+    screen.facts(
+        [
+            ("pinned root", verified.known.trust.root),
+            ("policy", ceremony.policy.digest),
+            ("newest policy", release.newest_policy.digest),
+            ("request", request.digest),
+            ("commit", release.commit.entry.digest),
+            ("witnessed", f"{time_text(release.witnessed_at)}, in {ceremony.policy.log.origin}"),
+        ]
+    )
+
+
+def revocations_line(known: Knowledge, *, at: datetime) -> tuple[Mark, str]:
+    """Say up to when revocations are known: up to the entry that witnesses saw, whatever the log adds."""
+    status, organisation = known.status, known.trust.organisation
+    if status is None:
+        return Mark.UNKNOWN, f"Whether it was revoked since: add --status with {organisation}'s status.json"
+    when = f"{time_text(status.as_of)} ({distance_text(status.as_of, at=at)})"
+    try:
+        check_fresh(status, known.trust, at=at)
+    except Refusal:
+        next_step = f"add --status with {organisation}'s newest status.json"
+        return Mark.UNKNOWN, f"Whether it was revoked since {when}: {next_step}"
+    return Mark.FACT, f"Not revoked as of {when}, says {organisation}'s status file"
+
+
+def verified_json(verified: Verified) -> dict[str, object]:
+    release, until, known_until = (
+        verified.release,
+        verified.provisional_until,
+        verified.revocations_known_until,
+    )
+    return {
+        "verified": True,
+        "product": verified.product,
+        "version": verified.version,
+        "provisional": until is not None,
+        "provisional_until": until and instant_text(until),
+        "approved_at": instant_text(release.commit.entry.at),
+        "revocations_known_until": known_until and instant_text(known_until),
+        "seats": {each.role: each.signers for each in release.tally.seats},
+        "bundle": verified.bundle,
+        "policy": release.commit.ceremony.policy.digest,
+    }
+
+
+def files_json(verified: Verified) -> list[dict[str, str]]:
+    pairs = zip(verified.files, verified.release.artifacts, strict=True)
+    return [{"path": file.path, "artifact": each.name, "sha256": file.sha256.hex()} for file, each in pairs]
+
+
+def _keys_of_approvals(verified: Verified) -> Iterator[tuple[str, str]]:
+    revoked = {key.id for key in verified.release.newest_policy.revoked_keys}
+    for each in verified.release.commit.ceremony.decisions:
+        if isinstance(each.decision, Approval):
+            yield each.decision.signer, each.key.id + (" (revoked since)" if each.key.id in revoked else "")

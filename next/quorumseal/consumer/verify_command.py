@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal verify``."""
+
+import sys
+from argparse import ArgumentParser, Namespace
+from datetime import UTC, datetime
+from typing import Final
+
+from quorumseal.cli.options import add_at_option, at_warnings
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.consumer.verification import Terms, verify_paths
+from quorumseal.consumer.verified_screen import (
+    draw_grounds,
+    draw_verified,
+    files_json,
+    revocations_line,
+    verified_json,
+)
+from quorumseal.terminal.layout import Mark
+from quorumseal.terminal.screen import Screen, print_json, progress_meter
+
+ABOUT: Final = """\
+Check that files are a release that a quorum approved. Bundle and status file
+are found beside the first path. Only exit code 0 means that you may use them.
+
+  quorumseal verify widget.tar.gz --trust trust.json --version 1.0"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add = parser.add_argument
+    parser.usage = "%(prog)s PATH... --trust FILE [OPTION...]"
+    add("paths", nargs="*", metavar="PATH", help="a file, or a folder with the whole release")
+    add("--trust", metavar="FILE", help="the trust file that you got from the organisation")
+    add("--bundle", metavar="FILE", help="the release's PRODUCT@VERSION.quorumseal.json")
+    add("--status", metavar="FILE", help="the organisation's status.json, with revocations")
+    add("--product", metavar="NAME", help="refuse any other product")
+    add("--version", help="refuse any other version, such as an older one")
+    add("--renamed", action="store_true", help="accept files and bundles that you renamed")
+    add("--allow-break-glass", action="store_true", help="accept an emergency release by fewer people")
+    add("--offline", action="store_true", help="do not fetch the trust file's status_url")
+    add_at_option(parser)
+    add("--manifest", metavar="FILE", help="verify all files in this list, in place of paths")
+    add("--junit", metavar="FILE", help="with --manifest: write the results as JUnit XML")
+    add("--explain", action="store_true", help="also show digests and keys")
+
+
+def run(arguments: Namespace) -> int:
+    terms = Terms(
+        bundle=arguments.bundle,
+        status=arguments.status,
+        product=arguments.product,
+        version=arguments.version,
+        renamed=arguments.renamed,
+        allow_break_glass=arguments.allow_break_glass,
+        offline=arguments.offline,
+        at=arguments.at or datetime.now(UTC),
+    )
+    if arguments.manifest is not None:
+        from quorumseal.consumer.manifest_command import run_manifest
+
+        return run_manifest(arguments, terms)
+    if arguments.junit is not None:
+        raise ExplainedError("usage.arguments", "--junit reports on a list", "Name one with --manifest.")
+    if arguments.trust is None:
+        next_step = "Get the organisation's trust.json once, from a source that you trust, and add --trust."
+        raise ExplainedError("usage.arguments", "Nothing says whom you trust", next_step)
+
+    try:
+        verified = verify_paths(arguments.paths, arguments.trust, terms, progress_meter("Hashing"))
+    except ExplainedError as refusal:
+        refusal.warnings += at_warnings(arguments.at)
+        raise
+    warnings = (*verified.warnings, *at_warnings(arguments.at))
+    if arguments.json:
+        print_json({**verified_json(verified), "files": files_json(verified), "warnings": warnings})
+        return Exit.DONE
+    screen = Screen(sys.stdout)
+    draw_verified(screen, verified, arguments.paths)
+    if arguments.explain:
+        draw_grounds(screen, verified)
+    for warning in warnings:
+        screen.say(Mark.WARNING, warning)
+    screen.say(*revocations_line(verified.known, at=terms.at))
+    return Exit.DONE
