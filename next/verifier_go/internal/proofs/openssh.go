@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package proofs
+
+import (
+	"crypto/sha256"
+	"crypto/sha512"
+	"encoding/base64"
+	"encoding/binary"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	maxSignatureBytes = 1024
+
+	flagTouched    = 0x01
+	flagVerified   = 0x04
+	flagExtensions = 0x80
+
+	label = `[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?`
+)
+
+var (
+	sshApplication = regexp.MustCompile(`^ssh:[!-~]{0,64}$`)
+	pageOrigin     = regexp.MustCompile(`^(?:https://(` + label + `(?:\.` + label + `)*)|http://(localhost))(?::([1-9][0-9]{0,4}))?$`)
+)
+
+// bareCheck says whether the bare key made a bare signature.
+type bareCheck func(message, signature []byte) bool
+
+func securityKeySigned(application, wantedType string, signed bareCheck, message, signature []byte) bool {
+	in := wire{rest: signature}
+	foundType, bare, flags, counter := in.string(), in.string(), in.bytes(1), in.bytes(4)
+	return in.ended() && len(signature) <= maxSignatureBytes &&
+		string(foundType) == wantedType &&
+		sshApplication.MatchString(application) &&
+		flags[0]&(flagTouched|flagExtensions) == flagTouched &&
+		signed(slices.Concat(sum([]byte(application)), flags, counter, sum(sshData(message))), bare)
+}
+
+func passkeySigned(application string, signed bareCheck, message, signature []byte) bool {
+	in := wire{rest: signature}
+	foundType, bare, flags, counter := in.string(), in.string(), in.bytes(1), in.bytes(4)
+	origin, client, extensions := in.string(), in.string(), in.string()
+	host := hostOf(application)
+	return in.ended() && len(signature) <= maxSignatureBytes &&
+		string(foundType) == "webauthn-sk-ecdsa-sha2-nistp256@openssh.com" &&
+		host != "" && string(origin) == application &&
+		flags[0]&(flagTouched|flagVerified) == flagTouched|flagVerified &&
+		(flags[0]&flagExtensions != 0) == (len(extensions) > 0) &&
+		clientAsked(string(client), application, sshData(message)) &&
+		signed(slices.Concat(sum([]byte(host)), flags, counter, extensions, sum(client)), bare)
+}
+
+// hostOf returns the host of a page's origin, or "" if it is none.
+func hostOf(origin string) string {
+	if len(origin) > 128 {
+		return ""
+	}
+	parts := pageOrigin.FindStringSubmatch(origin)
+	if parts == nil || parts[3] == "443" || parts[3] == "80" {
+		return ""
+	}
+	return parts[1] + parts[2]
+}
+
+func clientAsked(client, origin string, data []byte) bool {
+	challenge := base64.RawURLEncoding.EncodeToString(data)
+	rest, found := strings.CutPrefix(client, `{"type":"webauthn.get","challenge":"`+challenge+`","origin":"`+origin+`"`)
+	return found && (rest == `}` || rest == `,"crossOrigin":false}` || strings.HasPrefix(rest, `,"crossOrigin":false,"`))
+}
+
+func sshData(message []byte) []byte {
+	hash := sha512.Sum512(message)
+	data := []byte("SSHSIG")
+	for _, text := range []string{"quorumseal", "", "sha512", string(hash[:])} {
+		data = append(binary.BigEndian.AppendUint32(data, uint32(len(text))), text...)
+	}
+	return data
+}
+
+func sum(parts ...[]byte) []byte {
+	hash := sha256.Sum256(slices.Concat(parts...))
+	return hash[:]
+}
+
+// wire reads OpenSSH's encoding. Nothing that it returns means anything unless it has ended.
+type wire struct {
+	rest  []byte
+	short bool
+}
+
+func (w *wire) bytes(count uint32) (taken []byte) {
+	if w.short = w.short || uint64(count) > uint64(len(w.rest)); w.short {
+		return nil
+	}
+	taken, w.rest = w.rest[:count], w.rest[count:]
+	return taken
+}
+
+func (w *wire) string() []byte {
+	length := w.bytes(4)
+	if w.short {
+		return nil
+	}
+	return w.bytes(binary.BigEndian.Uint32(length))
+}
+
+func (w *wire) ended() bool { return !w.short && len(w.rest) == 0 }

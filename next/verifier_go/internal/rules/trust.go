@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rules
+
+import "time"
+
+// Trust is the consumer's trust file.
+type Trust struct {
+	Organisation                  string
+	root, oldestPolicy, statusURL string
+	statusRequired                bool
+	maxSignedAge, maxWitnessedAge time.Duration
+}
+
+// ReadTrust reads a trust file.
+func ReadTrust(data []byte) (*Trust, error) {
+	f, err := openFile(data, "trust")
+	if err != nil {
+		return nil, err
+	}
+	f.only("_type", "organisation", "root", "oldest_policy", "status_required", "status_url",
+		"max_signed_age_seconds", "max_witnessed_age_seconds")
+	trust := &Trust{
+		Organisation:    readName(f.get("organisation")),
+		root:            readDigest(f.get("root")),
+		oldestPolicy:    optional(f.get("oldest_policy"), readDigest),
+		statusRequired:  f.get("status_required").boolean(),
+		statusURL:       optional(f.get("status_url"), readAddress),
+		maxSignedAge:    f.get("max_signed_age_seconds").seconds(),
+		maxWitnessedAge: f.get("max_witnessed_age_seconds").seconds(),
+	}
+	if err := f.fault(); err != nil {
+		return nil, err
+	}
+	return trust, nil
+}
+
+func (t *Trust) requiresStatus(offline bool) bool {
+	return t.statusRequired || t.statusURL != "" && !offline
+}

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rules
+
+import (
+	"slices"
+	"time"
+)
+
+// Question is what a consumer asks of a bundle.
+type Question struct {
+	Trust            *Trust
+	Status           *Status // or nil
+	Files            []File
+	Product, Version string // "" if not named
+	At               time.Time
+
+	Renamed, AllowBreakGlass, Offline bool
+}
+
+func (q Question) names(r *request) bool {
+	return (q.Product == "" || q.Product == r.product) && (q.Version == "" || q.Version == r.version)
+}
+
+// Release is what a bundle has proved.
+type Release struct {
+	Product, Version string
+	ApprovedAt       time.Time
+	Seats            []Seats
+	Waivers          []string
+	Ends             time.Time // zero unless it is a break-glass
+	KnownUntil       time.Time // up to when witnesses vouch that it was not revoked; zero without a status
+}
+
+// Provisional tells a break-glass from a release.
+func (r *Release) Provisional() bool { return !r.Ends.IsZero() }
+
+// Spoken writes an instant as people say it.
+func Spoken(at time.Time) string { return at.UTC().Format("2 Jan 2006, 15:04 UTC") }
+
+// Verify applies V1 to V7 in their order. The first refusal is its answer.
+func Verify(b *Bundle, q Question) (*Release, error) {
+	// V1. The newest policy.
+	own, newest, err := q.policies(b.chain)
+	if err != nil {
+		return nil, err
+	}
+	if q.Trust.oldestPolicy != "" && !newest.knows(q.Trust.oldestPolicy) {
+		return nil, refuse("policy.too_old")
+	}
+
+	// V2. The quorum.
+	c, err := verifyCeremony(b.entries, own)
+	if err != nil {
+		return nil, err
+	}
+	r := c.request
+	if !r.releases() || !q.names(r) {
+		return nil, refusef("release.other", "it is a %s of %s %s", r.action, r.product, r.version)
+	}
+	if err := matchFiles(q.Files, r.artifacts, q.Renamed); err != nil {
+		return nil, err
+	}
+	if c.commit.at.After(q.At.Add(clockSkew)) {
+		return nil, refuse("clock.behind")
+	}
+
+	// V3. The past is closed.
+	within := q.Status.headsFrom(c.commit.digest)
+	listed := len(within) > 0
+	if q.Status != nil && !listed && (own.digest != newest.digest || c.commit.at.Before(q.Status.entry.at)) {
+		return nil, refuse("release.unlisted")
+	}
+	lastTwo := newest.lineage[max(0, len(newest.lineage)-2):]
+	if listed && !within.has(newest.seen) && !slices.Contains(lastTwo, own.digest) {
+		return nil, refuse("release.unlisted")
+	}
+
+	// V4. Revoked keys.
+	void := map[string]bool{}
+	for _, revoked := range newest.revokedKeys {
+		if listed && !within.has(revoked.goodUntil) {
+			void[revoked.id] = true
+		}
+	}
+	c.decisions = slices.DeleteFunc(c.decisions, func(d decision) bool { return d.approves && void[d.key.ID()] })
+	seats, err := c.tally(own)
+	if err != nil || void[r.key.ID()] {
+		return nil, refuse("release.revoked_key")
+	}
+
+	// V5. Witnesses.
+	log := own.log
+	log.witnesses = slices.DeleteFunc(slices.Clone(log.witnesses), func(w witness) bool { return void[w.key.ID()] })
+	witnessedAt, err := log.witnessed(c.commit, b.proofs)
+	switch {
+	case err != nil:
+		return nil, err
+	case !witnessedAt.Before(r.expires):
+		return nil, refuse("request.expired")
+	case !witnessedAt.Before(own.expires):
+		return nil, refusef("policy.expired", "it had expired when witnesses saw the release")
+	}
+
+	// V6. Revocations.
+	release := &Release{r.product, r.version, c.commit.at, seats, r.waivers, c.end(own), time.Time{}}
+	if q.Status != nil {
+		if err := q.notRevoked(r); err != nil {
+			return nil, err
+		}
+		release.KnownUntil = q.Status.entry.at
+	}
+
+	// V7. Break-glass.
+	if r.action == actionBreakGlass {
+		if !q.At.Before(release.Ends) {
+			return nil, refusef("release.lapsed", "it ended on %s", Spoken(release.Ends))
+		}
+		if _, err := c.tally(newest); err != nil {
+			return nil, refusef("release.lapsed", "the newest policy would not allow it")
+		}
+		if !q.AllowBreakGlass {
+			return nil, refusef("release.provisional", "it ends on %s", Spoken(release.Ends))
+		}
+	}
+	return release, nil
+}
+
+// policies returns the bundle's own policy and the newest one, by V1.
+func (q Question) policies(c chain) (own, newest *policy, err error) {
+	required := q.Trust.requiresStatus(q.Offline)
+	if q.Status == nil {
+		if required {
+			return nil, nil, refuse("status.missing")
+		}
+		own, err = c.verify(q.Trust.root)
+		return own, own, err
+	}
+	if required {
+		if err := q.Status.fresh(q.Trust, q.At); err != nil {
+			return nil, nil, err
+		}
+	}
+	if q.Status.policy.knows(c.policy.digest) {
+		own, err = openPolicy(c.policy)
+		return own, q.Status.policy, err
+	}
+	own, err = c.verify(q.Status.policy.root)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case !own.knows(q.Status.policy.digest):
+		return nil, nil, refuse("policy.fork")
+	case required:
+		return nil, nil, refusef("status.stale", "the bundle has a newer policy")
+	}
+	return own, own, nil
+}
+
+// notRevoked applies V6.
+func (q Question) notRevoked(r *request) (held error) {
+	hashes := map[string]bool{}
+	for _, file := range q.Files {
+		hashes[file.Hash] = true
+	}
+	for _, revoked := range q.Status.revocations {
+		named := revoked.version == r.version ||
+			slices.ContainsFunc(revoked.artifacts, func(hash string) bool { return hashes[hash] })
+		switch {
+		case revoked.product != r.product || !named || r.lifts.has(revoked.commit):
+		case revoked.until.IsZero():
+			return refusef("release.revoked", "the revocation is of %s %s", revoked.product, revoked.version)
+		case q.At.Before(revoked.until):
+			held = refusef("release.held", "the hold on %s %s ends on %s", revoked.product, revoked.version, Spoken(revoked.until))
+		}
+	}
+	return held
+}

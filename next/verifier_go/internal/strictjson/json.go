@@ -1,0 +1,258 @@
+// SPDX-License-Identifier: Apache-2.0
+
+// Package strictjson reads the JSON of section 5. It refuses whatever two readers could read differently.
+package strictjson
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// MaxBytes is the size of the largest file or payload.
+const MaxBytes = 8 << 20
+
+const (
+	maxDepth   = 32
+	maxMarks   = 250_000 // commas and opening brackets
+	maxInteger = 1<<53 - 1
+)
+
+// Kind is one of JSON's types.
+type Kind int
+
+const (
+	Null Kind = iota
+	Boolean
+	Integer
+	Text
+	List
+	Object
+)
+
+// Value is a JSON value, and the bytes that spelt it.
+type Value struct {
+	Kind    Kind
+	Raw     string
+	Name    string // of an object's member
+	Text    string
+	Integer int64
+	Items   []*Value // of a list, or the members of an object
+}
+
+// Member returns an object's member of that name, or nil.
+func (v *Value) Member(name string) *Value {
+	for _, member := range v.Items {
+		if v.Kind == Object && member.Name == name {
+			return member
+		}
+	}
+	return nil
+}
+
+// Parse reads one value, and says whether it is spelt canonically. If it is, the Raw of each part is that
+// part's canonical JSON, so this program needs no writer.
+func Parse(data []byte) (value *Value, canonical bool, err error) {
+	if len(data) > MaxBytes {
+		return nil, false, errors.New("it is larger than 8 MiB")
+	}
+	if !utf8.Valid(data) {
+		return nil, false, errors.New("it is not UTF-8")
+	}
+	p := parser{rest: string(data), canonical: true}
+	if value, err = p.value(0); err != nil {
+		return nil, false, err
+	}
+	if p.space(); p.rest != "" {
+		return nil, false, errSyntax
+	}
+	return value, p.canonical, nil
+}
+
+var errSyntax = errors.New("it is not JSON, or not all of it")
+
+type parser struct {
+	rest      string
+	marks     int
+	canonical bool
+}
+
+func (p *parser) take(prefix string) (found bool) {
+	p.rest, found = strings.CutPrefix(p.rest, prefix)
+	return found
+}
+
+func (p *parser) space() {
+	if rest := strings.TrimLeft(p.rest, " \t\r\n"); len(rest) < len(p.rest) {
+		p.rest, p.canonical = rest, false
+	}
+}
+
+func (p *parser) value(depth int) (v *Value, err error) {
+	p.space()
+	start := p.rest
+	v = new(Value)
+	switch {
+	case p.take("null"):
+		v.Kind = Null
+	case p.take("true"), p.take("false"):
+		v.Kind = Boolean
+	case p.take("["):
+		v.Kind = List
+		v.Items, err = p.items(depth+1, "]", p.value)
+	case p.take("{"):
+		v.Kind = Object
+		if v.Items, err = p.items(depth+1, "}", p.member); err == nil {
+			err = p.distinct(v.Items)
+		}
+	case p.take(`"`):
+		v.Kind = Text
+		v.Text, err = p.text()
+	default:
+		v.Kind = Integer
+		v.Integer, err = p.integer()
+	}
+	v.Raw = start[:len(start)-len(p.rest)]
+	return v, err
+}
+
+func (p *parser) items(depth int, end string, item func(depth int) (*Value, error)) ([]*Value, error) {
+	if depth > maxDepth {
+		return nil, errors.New("it has more than 32 levels")
+	}
+	var items []*Value
+	for {
+		if p.marks++; p.marks > maxMarks {
+			return nil, errors.New("it has more than 250,000 parts")
+		}
+		if p.space(); items == nil && p.take(end) {
+			return nil, nil
+		}
+		next, err := item(depth)
+		if err != nil {
+			return nil, err
+		}
+		items = append(items, next)
+		if p.space(); p.take(end) {
+			return items, nil
+		}
+		if !p.take(",") {
+			return nil, errSyntax
+		}
+	}
+}
+
+func (p *parser) member(depth int) (*Value, error) {
+	if !p.take(`"`) {
+		return nil, errSyntax
+	}
+	name, err := p.text()
+	if err != nil {
+		return nil, err
+	}
+	if p.space(); !p.take(":") {
+		return nil, errSyntax
+	}
+	member, err := p.value(depth)
+	member.Name = name
+	return member, err
+}
+
+func (p *parser) distinct(members []*Value) error {
+	if !slices.IsSortedFunc(members, byUTF16) {
+		p.canonical = false
+	}
+	names := make(map[string]bool, len(members))
+	for _, member := range members {
+		if names[member.Name] {
+			return errors.New("an object has a name twice")
+		}
+		names[member.Name] = true
+	}
+	return nil
+}
+
+func byUTF16(a, b *Value) int {
+	return slices.Compare(utf16.Encode([]rune(a.Name)), utf16.Encode([]rune(b.Name)))
+}
+
+// integer leaves a fraction or exponent unread, where it is then a fault of syntax.
+func (p *parser) integer() (int64, error) {
+	rest := strings.TrimLeft(p.rest, "-0123456789")
+	digits := p.rest[:len(p.rest)-len(rest)]
+	if digits == "" {
+		return 0, errSyntax
+	}
+	n, err := strconv.ParseInt(digits, 10, 64)
+	if err != nil || strconv.FormatInt(n, 10) != digits || n < -maxInteger || n > maxInteger {
+		return 0, errors.New("a number is too large, or oddly written")
+	}
+	p.rest = rest
+	return n, nil
+}
+
+// text reads what follows an opening quotation mark.
+func (p *parser) text() (string, error) {
+	var text strings.Builder
+	for {
+		plain := strings.IndexFunc(p.rest, func(r rune) bool { return r == '"' || r == '\\' || r < ' ' })
+		if plain < 0 {
+			return "", errSyntax
+		}
+		text.WriteString(p.rest[:plain])
+		p.rest = p.rest[plain:]
+		if p.take(`"`) {
+			return text.String(), nil
+		}
+		r, err := p.escape()
+		if err != nil {
+			return "", err
+		}
+		text.WriteRune(r)
+	}
+}
+
+// The characters that have a short escape, and its letter.
+const shortened, letters = "\"\\\b\t\n\f\r", `"\btnfr`
+
+func (p *parser) escape() (rune, error) {
+	if len(p.rest) < 2 || p.rest[0] != '\\' {
+		return 0, errSyntax
+	}
+	if i := strings.IndexByte(letters, p.rest[1]); i >= 0 {
+		p.rest = p.rest[2:]
+		return rune(shortened[i]), nil
+	}
+	if p.take(`\/`) {
+		p.canonical = false
+		return '/', nil
+	}
+	r, err := p.codeUnit()
+	if err != nil || !utf16.IsSurrogate(r) {
+		return r, err
+	}
+	low, err := p.codeUnit()
+	if r = utf16.DecodeRune(r, low); err != nil || r == utf8.RuneError {
+		return 0, errors.New("it has half a surrogate pair")
+	}
+	return r, nil
+}
+
+func (p *parser) codeUnit() (rune, error) {
+	if !p.take(`\u`) || len(p.rest) < 4 {
+		return 0, errSyntax
+	}
+	digits := p.rest[:4]
+	unit, err := strconv.ParseUint(digits, 16, 16)
+	if err != nil {
+		return 0, errSyntax
+	}
+	p.rest = p.rest[4:]
+	if unit >= ' ' || strings.ContainsRune(shortened, rune(unit)) || strings.ContainsAny(digits, "ABCDEF") {
+		p.canonical = false
+	}
+	return rune(unit), nil
+}
