@@ -6,7 +6,6 @@ when it is defined; a command that defines hundreds and makes a few spends more 
 it does.  Here one set of methods serves all, and only classes of many values get an ``__init__`` compiled.
 """
 
-import sys
 from collections.abc import Callable, Iterable, Mapping
 from datetime import UTC, datetime
 from operator import attrgetter
@@ -37,7 +36,7 @@ else:
 
 _values_made: dict[type, int] = {}
 _MAX_UNCOMPILED: Final = 30
-"""Compiling takes as long as making so many values without; ``verify`` makes a few each of fifty classes."""
+"""Compiling takes as long as making so many values without; a command makes only a few of most classes."""
 
 
 def _set_fields(self: Any, /, *args: Any, **given: Any) -> None:
@@ -91,16 +90,9 @@ def _compile_init(kind: Any) -> Callable[..., None]:
 
 
 def _annotations(namespace: dict[str, Any]) -> dict[str, Any]:
-    if sys.version_info < (3, 14) or "__annotations__" in namespace:
-        return dict(namespace.get("__annotations__", {}))
-    from annotationlib import (  # type: ignore[import-not-found] # of that Python
-        Format,
-        call_annotate_function,
-        get_annotate_from_class_namespace,
-    )
-
-    annotate = get_annotate_from_class_namespace(namespace)
-    return call_annotate_function(annotate, Format.FORWARDREF) if annotate else {}
+    """From Python 3.14 on, a class's body leaves a function in their place, which only a class calls."""
+    written = {name: value for name, value in namespace.items() if name.startswith("__annot")}
+    return type("Annotated", (), written).__annotations__
 
 
 @dataclass_transform(frozen_default=True, kw_only_default=True, field_specifiers=(field,))

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How a log proves what it holds: tree, checkpoints, cosignatures, fork proofs."""
+"""How a log proves what it holds: its tree, its checkpoints, and their cosignatures."""

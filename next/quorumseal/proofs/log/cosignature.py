@@ -9,13 +9,7 @@ from collections.abc import Iterable
 from datetime import UTC, datetime
 from typing import Final
 
-from quorumseal.proofs.log.note import (
-    KEY_ID_SIZE,
-    Checkpoint,
-    note_key_id,
-    signature_line,
-    split_note,
-)
+from quorumseal.proofs.log.note import KEY_ID_SIZE, Checkpoint, note_key_id, signature_line, split_note
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 from quorumseal.refusal import BadSignatureError, ProofError
 from quorumseal.value import Value
@@ -61,8 +55,8 @@ def cosign(checkpoint: Checkpoint, private_key: PrivateKey, name: str, *, at: da
 def read_cosignatures(note: bytes, witnesses: Iterable[Cosigner]) -> tuple[Cosignature, ...]:
     """Return the cosignatures under a note, the earliest of each witness.
 
-    The specification demands that lines of unknown witnesses are ignored.  An invalid cosignature under a
-    known witness's name refuses the whole note.
+    Lines of unknown witnesses are ignored.  An invalid one with a known witness's name and key id refuses the
+    whole note.
     """
     known = {(witness.name, cosigner_key_id(witness)): witness for witness in witnesses}
     text, signatures = split_note(note)
@@ -75,10 +69,6 @@ def read_cosignatures(note: bytes, witnesses: Iterable[Cosigner]) -> tuple[Cosig
     return tuple(found.values())
 
 
-def append_lines(note: bytes, lines: Iterable[str]) -> bytes:
-    return note + "".join(lines).encode()
-
-
 def _verify_cosignature(witness: Cosigner, text: str, blob: bytes) -> Cosignature:
     timed = blob[KEY_ID_SIZE:]
     seconds, signature = int.from_bytes(timed[:_TIME_SIZE], "big"), timed[_TIME_SIZE:]
@@ -87,7 +77,7 @@ def _verify_cosignature(witness: Cosigner, text: str, blob: bytes) -> Cosignatur
     try:
         witness.key.verify(signature, _signed_message(text, seconds))
     except BadSignatureError as reason:
-        raise ProofError(f"{witness.name} did not make its cosignature: {reason}") from reason
+        raise ProofError(f"{witness.name} did not make its cosignature") from reason
     return Cosignature(
         cosigner=witness, at=datetime.fromtimestamp(seconds, UTC), line=signature_line(witness.name, blob)
     )

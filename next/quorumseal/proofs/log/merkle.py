@@ -10,16 +10,19 @@ the stored nodes that a proof needs, so that one query can fetch them.
 
 from collections.abc import Callable, Iterable, Sequence
 from hashlib import sha256
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, TypeAlias
 
 from quorumseal.refusal import ProofError
 from quorumseal.value import Value
 
 HASH_SIZE: Final = 32
-_PREFIX: Final = "sha256:"
+
 
 EMPTY_ROOT: Final = sha256(b"").digest()
 """The root of the tree without leaves (RFC 9162, section 2.1.1)."""
+
+_NOT_INCLUDED: Final = "nothing proves that the log has this entry"
+_NOT_CONSISTENT: Final = "nothing proves that the newer log contains the older one"
 
 
 class Coordinate(NamedTuple):
@@ -37,7 +40,7 @@ class Node(NamedTuple):
     hash: bytes
 
 
-NodeSource = Callable[[int, int], bytes]
+NodeSource: TypeAlias = Callable[[int, int], bytes]
 """Returns the stored hash at a level and an index."""
 
 
@@ -49,26 +52,18 @@ def node_hash(left: bytes, right: bytes) -> bytes:
     return sha256(b"\x01" + left + right).digest()
 
 
-def hash_text(digest: bytes) -> str:
-    return _PREFIX + digest.hex()
-
-
-def hash_from_text(text: str) -> bytes:
-    return bytes.fromhex(text.removeprefix(_PREFIX))
-
-
 def verify_inclusion(leaf: bytes, index: int, size: int, proof: Sequence[bytes], root: bytes) -> None:
     """Refuse a proof that does not show the leaf at ``index``, by the steps of RFC 9162, section 2.1.3.2."""
     # 1. the index lies in the tree
     if not 0 <= index < size or not _are_hashes(leaf, *proof, root):
-        raise ProofError("nothing proves that the log has this entry")
+        raise ProofError(_NOT_INCLUDED)
     # 2, 3.
     fn, sn = index, size - 1
     r = leaf
     # 4. climb, one hash of the path at a time
     for p in proof:
         if sn == 0:  # a.
-            raise ProofError("nothing proves that the log has this entry")
+            raise ProofError(_NOT_INCLUDED)
         if fn & 1 or fn == sn:  # b.
             r = node_hash(p, r)
             while not fn & 1 and fn:
@@ -80,28 +75,28 @@ def verify_inclusion(leaf: bytes, index: int, size: int, proof: Sequence[bytes],
         sn >>= 1
     # 5.
     if sn != 0 or r != root:
-        raise ProofError("nothing proves that the log has this entry")
+        raise ProofError(_NOT_INCLUDED)
 
 
 def verify_consistency(
     old_size: int, old_root: bytes, new_size: int, new_root: bytes, proof: Sequence[bytes]
 ) -> None:
-    """Refuse a proof that the new tree extends the old one, by the steps of RFC 9162, section 2.1.4.2.
+    """Refuse a proof unless it shows that the new tree extends the old one (RFC 9162, section 2.1.4.2).
 
     The RFC covers 0 < old size < new size.  Every tree extends the empty one and itself; both need an empty
     proof.
     """
     if not 0 <= old_size <= new_size or not _are_hashes(old_root, new_root, *proof):
-        raise ProofError("nothing proves that the newer log contains the older one")
+        raise ProofError(_NOT_CONSISTENT)
     if any(size == 0 and root != EMPTY_ROOT for size, root in ((old_size, old_root), (new_size, new_root))):
-        raise ProofError("nothing proves that the newer log contains the older one")
+        raise ProofError(_NOT_CONSISTENT)
     if old_size in {0, new_size}:
         if proof or (old_size == new_size and old_root != new_root):
-            raise ProofError("nothing proves that the newer log contains the older one")
+            raise ProofError(_NOT_CONSISTENT)
         return
     # 1.
     if not proof:
-        raise ProofError("nothing proves that the newer log contains the older one")
+        raise ProofError(_NOT_CONSISTENT)
     # 2. the proof omits the old root if the old tree is a complete subtree
     path = [old_root, *proof] if old_size & (old_size - 1) == 0 else [*proof]
     # 3, 4.
@@ -113,7 +108,7 @@ def verify_consistency(
     fr = sr = path[0]
     for c in path[1:]:
         if sn == 0:  # a.
-            raise ProofError("nothing proves that the newer log contains the older one")
+            raise ProofError(_NOT_CONSISTENT)
         if fn & 1 or fn == sn:  # b.
             fr = node_hash(c, fr)
             sr = node_hash(c, sr)
@@ -126,7 +121,7 @@ def verify_consistency(
         sn >>= 1
     # 7.
     if sn != 0 or fr != old_root or sr != new_root:
-        raise ProofError("nothing proves that the newer log contains the older one")
+        raise ProofError(_NOT_CONSISTENT)
 
 
 def _are_hashes(*hashes: bytes) -> bool:
@@ -145,13 +140,13 @@ class Frontier(Value, kw_only=False):
     def __post_init__(self) -> None:
         if self.size < 0 or len(self.nodes) != self.size.bit_count():
             raise ValueError(f"a tree of {self.size} leaves is not covered by {len(self.nodes)} nodes")
-        if any(len(node) != HASH_SIZE for node in self.nodes):
+        if not _are_hashes(*self.nodes):
             raise ValueError(f"a node is a hash of {HASH_SIZE} bytes")
 
     def root(self) -> bytes:
         if not self.nodes:
             return EMPTY_ROOT
-        return fold_hashes(self.nodes)
+        return _fold_hashes(self.nodes)
 
     def extend(self, leaves: Iterable[bytes]) -> tuple["Frontier", list[Node]]:
         """Return the frontier after more leaf hashes, and the nodes that they complete."""
@@ -164,7 +159,7 @@ class Frontier(Value, kw_only=False):
             node, level = leaf, 0
             completed.append(Node(0, size, leaf))
             while size >> level & 1:
-                node = sha256(b"\x01" + edge.pop() + node).digest()
+                node = node_hash(edge.pop(), node)
                 level += 1
                 completed.append(Node(level, size >> level, node))
             edge.append(node)
@@ -172,11 +167,11 @@ class Frontier(Value, kw_only=False):
         return Frontier(size, tuple(edge)), completed
 
 
-def fold_hashes(nodes: Iterable[bytes]) -> bytes:
+def _fold_hashes(nodes: Iterable[bytes]) -> bytes:
     """Return the root over neighbouring complete subtrees."""
     right, *rest = reversed(tuple(nodes))
     for left in rest:
-        right = sha256(b"\x01" + left + right).digest()
+        right = node_hash(left, right)
     return right
 
 
@@ -191,7 +186,7 @@ def inclusion_nodes(index: int, size: int) -> list[Coordinate]:
 
 
 def prove_inclusion(index: int, size: int, node: NodeSource) -> list[bytes]:
-    return [range_hash(start, end, node) for start, end in inclusion_path(index, size)]
+    return [_range_hash(start, end, node) for start, end in inclusion_path(index, size)]
 
 
 def consistency_nodes(old: int, new: int) -> list[Coordinate]:
@@ -199,7 +194,7 @@ def consistency_nodes(old: int, new: int) -> list[Coordinate]:
 
 
 def prove_consistency(old: int, new: int, node: NodeSource) -> list[bytes]:
-    return [range_hash(start, end, node) for start, end in consistency_path(old, new)]
+    return [_range_hash(start, end, node) for start, end in consistency_path(old, new)]
 
 
 def inclusion_path(index: int, size: int) -> list[tuple[int, int]]:
@@ -256,5 +251,5 @@ def _complete_subtrees(start: int, end: int) -> list[Coordinate]:
     return nodes
 
 
-def range_hash(start: int, end: int, node: NodeSource) -> bytes:
-    return fold_hashes(node(level, index) for level, index in _complete_subtrees(start, end))
+def _range_hash(start: int, end: int, node: NodeSource) -> bytes:
+    return _fold_hashes(node(level, index) for level, index in _complete_subtrees(start, end))

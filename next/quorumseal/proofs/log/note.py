@@ -19,73 +19,61 @@ from quorumseal.value import Value
 
 MAX_NOTE_BYTES: Final = 512 * 1024
 MAX_SIGNATURES: Final = 64
-"""The specification demands 16 or more; post-quantum cosignatures take nearly 5 kB each."""
+"""C2SP demands room for 16 or more; post-quantum cosignatures take nearly 5 kB each."""
 
-ED25519: Final = b"\x01"
+_ED25519: Final = b"\x01"
 """The signature type of a plain signature of the note's text."""
 KEY_ID_SIZE: Final = 4
 _EM_DASH: Final = "\u2014"
 _CONTROLS: Final = re.compile(r"[\x00-\x09\x0b-\x1f]")
 
 
-def note_key_id(name: str, key: PublicKey, *, kind: bytes = ED25519) -> bytes:
+def note_key_id(name: str, key: PublicKey, *, kind: bytes = _ED25519) -> bytes:
     """Return the four bytes that, with the name, help to find a key; they prove nothing."""
     return sha256(name.encode() + b"\n" + kind + key.raw).digest()[:KEY_ID_SIZE]
-
-
-def verifier_key(name: str, key: PublicKey, *, kind: bytes = ED25519) -> str:
-    """Return the key as C2SP tools configure it (``name+id+key``)."""
-    material = b64encode(kind + key.raw).decode()
-    return f"{name}+{note_key_id(name, key, kind=kind).hex()}+{material}"
 
 
 def sign_note(text: str, private_key: PrivateKey, key_name: str) -> bytes:
     """Return the note of a text, which must end in a newline, with one signature."""
     key_id = note_key_id(key_name, private_key.public)
-    return assemble_note(text, key_name, key_id + private_key.sign(text.encode()))
+    line = signature_line(key_name, key_id + private_key.sign(text.encode()))
+    return f"{text}\n{line}".encode()
 
 
-def assemble_note(text: str, key_name: str, signature: bytes) -> bytes:
-    """Assemble a note from the values that ``open_note`` returned, unverified."""
-    return f"{text}\n{signature_line(key_name, signature)}".encode()
+def open_note(note: bytes, key_name: str, keys: Iterable[PublicKey]) -> str:
+    """Return the text of a note that one of the keys signed.
 
-
-def open_note(note: bytes, key_name: str, keys: Iterable[PublicKey]) -> tuple[str, bytes]:
-    """Return a note's text, and the first signature (after its key id) by one of the keys.
-
-    The specification demands that lines of unknown keys are ignored.  An invalid signature under a known
-    key's name refuses the whole note.
+    Lines of unknown keys are ignored.  An invalid one with a known key's name and id refuses the whole note.
     """
     known = {note_key_id(key_name, key): key for key in keys}
     text, signatures = split_note(note)
-    found: bytes | None = None
-    for name, blob in signatures:
-        key_id, signature = blob[:KEY_ID_SIZE], blob[KEY_ID_SIZE:]
-        if name == key_name and key_id in known:
-            try:
-                known[key_id].verify(signature, text.encode())
-            except BadSignatureError as reason:
-                raise ProofError(f"{name}+{key_id.hex()} did not make its signature: {reason}") from reason
-            found = found or blob
-    if found is None:
+    blobs = [blob for name, blob in signatures if name == key_name and blob[:KEY_ID_SIZE] in known]
+    if not blobs:
         raise ProofError(f"no key of {key_name} signed this note")
-    return text, found
+    for blob in blobs:
+        try:
+            known[blob[:KEY_ID_SIZE]].verify(blob[KEY_ID_SIZE:], text.encode())
+        except BadSignatureError as reason:
+            raise ProofError(f"{key_name} did not make its signature") from reason
+    return text
 
 
 def split_note(note: bytes) -> tuple[str, list[tuple[str, bytes]]]:
     """Split a note into its text and unverified pairs (key name, key id || signature)."""
     if len(note) > MAX_NOTE_BYTES:
-        raise ProofError(f"a note has at most {MAX_NOTE_BYTES} bytes")
+        raise ProofError(f"a signed note has at most {MAX_NOTE_BYTES} bytes")
     try:
         whole = note.decode()
         text, tail = whole.rsplit("\n\n", 1)
         lines = tail.removesuffix("\n").split("\n")
         signatures = [*map(_read_signature_line, lines)]
     except ValueError:
-        raise ProofError("this is not a signed note (C2SP), or has another spelling") from None
+        raise ProofError("this is not a signed note") from None
     again = f"{text}\n\n" + "".join(signature_line(name, blob) for name, blob in signatures)
-    if again != whole or _CONTROLS.search(whole) or len({*lines}) < len(lines) or len(lines) > MAX_SIGNATURES:
-        raise ProofError("this is not a signed note (C2SP), or has another spelling")
+    if again != whole or _CONTROLS.search(whole):
+        raise ProofError("this is not a signed note in its one spelling")
+    if len(set(lines)) < len(lines) or len(lines) > MAX_SIGNATURES:
+        raise ProofError(f"a signed note has at most {MAX_SIGNATURES} signatures, and none twice")
     return text + "\n", signatures
 
 
@@ -105,8 +93,8 @@ def signature_line(name: str, blob: bytes) -> str:
 class Checkpoint(Value, kw_only=False):
     """What a log signs: its origin, its number of entries, and their root.
 
-    The specification allows extension lines.  A checkpoint with any is refused: in unchecked signed lines a
-    log could tell two parties different things.
+    C2SP allows extension lines.  A checkpoint with any is refused: in unchecked signed lines a log could
+    tell two parties different things.
     """
 
     origin: str
@@ -135,18 +123,10 @@ def sign_checkpoint(checkpoint: Checkpoint, private_key: PrivateKey) -> bytes:
 
 def open_checkpoint(note: bytes, origin: str, keys: Iterable[PublicKey]) -> Checkpoint:
     """Return the checkpoint in a note that one of the log's keys signed; refuse any other."""
-    text, _ = open_note(note, origin, keys)
-    checkpoint = _read_checkpoint(text)
+    checkpoint = _read_checkpoint(open_note(note, origin, keys))
     if checkpoint.origin != origin:
-        raise ProofError(
-            f"this checkpoint is of {quoted(checkpoint.origin)}, not of {quoted(origin)}",
-        )
+        raise ProofError(f"this checkpoint is of {quoted(checkpoint.origin)}, not of {quoted(origin)}")
     return checkpoint
-
-
-def checkpoint_in(note: bytes) -> Checkpoint:
-    """Return the checkpoint in a note, unverified."""
-    return _read_checkpoint(split_note(note)[0])
 
 
 def _read_checkpoint(text: str) -> Checkpoint:
@@ -154,7 +134,7 @@ def _read_checkpoint(text: str) -> Checkpoint:
         origin, size, root, _ = text.split("\n")
         checkpoint = Checkpoint(origin, int(size), b64decode(root, validate=True))
     except ValueError as reason:
-        raise ProofError(f"this is no checkpoint: {reason}") from None
+        raise ProofError("the note's text is not a checkpoint") from reason
     if checkpoint.text != text:
-        raise ProofError("the signed note does not hold a checkpoint")
+        raise ProofError("the note's text is not a checkpoint in its one spelling")
     return checkpoint

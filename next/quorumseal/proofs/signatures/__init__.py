@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who signed these bytes: keys, envelopes, key files, timestamps."""
+"""Who signed these bytes: ``keys`` of five schemes, and the envelopes of ``dsse``."""

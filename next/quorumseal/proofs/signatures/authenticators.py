@@ -11,7 +11,7 @@ import hashlib
 import re
 from base64 import urlsafe_b64encode
 from collections.abc import Callable
-from typing import Final
+from typing import Final, TypeAlias
 
 from quorumseal.proofs.signatures.encodings import SshReader, der_from_ssh, ssh_string
 from quorumseal.refusal import BadSignatureError, InvalidKeyError, quoted
@@ -22,7 +22,7 @@ _PASSKEY_TYPE: Final = b"webauthn-sk-ecdsa-sha2-nistp256@openssh.com"
 _TOUCHED, _VERIFIED, _EXTENDED = 0x01, 0x04, 0x80
 _COUNTER_BYTES: Final = 4
 MAX_SIGNATURE_BYTES: Final = 1024
-"""Browsers need up to 800. Longer ones could fill a bundle, which has 8 KiB for all beside a statement."""
+"""Browsers need up to 800."""
 MAX_ORIGIN_CHARS: Final = 128
 _SSH_APPLICATION: Final = re.compile(r"ssh:[!-~]{0,64}")
 _LABEL: Final = r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?"
@@ -30,18 +30,13 @@ _ORIGIN: Final = re.compile(rf"(https://{_LABEL}(\.{_LABEL})*|http://localhost)(
 _DEFAULT_PORTS: Final = (":443", ":80")
 """Browsers leave them out."""
 
-_Verify = Callable[[bytes, bytes], None]
+_Verify: TypeAlias = Callable[[bytes, bytes], None]
 
 
 def signed_by_openssh(message: bytes, namespace: str) -> bytes:
     """Return what ``ssh-keygen -Y`` signs for a message (OpenSSH, PROTOCOL.sshsig)."""
     parts = namespace.encode(), b"", b"sha512", hashlib.sha512(message).digest()
     return b"SSHSIG" + b"".join(map(ssh_string, parts))
-
-
-def is_passkey_signature(signature: bytes) -> bool:
-    """Whether only a passkey can have made a signature, by its type; this does not verify it."""
-    return signature.startswith(ssh_string(_PASSKEY_TYPE))
 
 
 def is_page_origin(text: str) -> bool:
@@ -59,7 +54,9 @@ def page_host(origin: str) -> str:
 def security_key_verifier(signature_type: bytes, application: str, verify_bare: _Verify) -> _Verify:
     """Return the function that verifies (signature, message); ``verify_bare`` does so for the bare key."""
     if not _SSH_APPLICATION.fullmatch(application):
-        raise InvalidKeyError(f"a security key signs for ssh:, this one for {quoted(application)}")
+        raise InvalidKeyError(
+            f"a security key signs for an application such as ssh:, not {quoted(application)}"
+        )
     hashed_application = hashlib.sha256(application.encode()).digest()
 
     def verify(signature: bytes, message: bytes) -> None:
@@ -68,13 +65,11 @@ def security_key_verifier(signature_type: bytes, application: str, verify_bare: 
             flags, counter = reader.take(1), reader.take(_COUNTER_BYTES)
             reader.require_end()
         except ValueError as reason:
-            raise _malformed(reason) from None
+            raise BadSignatureError(f"the signature is malformed: {reason}") from None
         if flags[0] & _EXTENDED:
-            raise _malformed("OpenSSH knows no extensions")
+            raise BadSignatureError("the signature is malformed: a security key's has no extensions")
         if not flags[0] & _TOUCHED:
-            raise BadSignatureError(
-                "the security key was not touched, or the passkey got no finger, face or PIN"
-            )
+            raise BadSignatureError("the security key was not touched")
         data = signed_by_openssh(message, STATEMENT_NAMESPACE)
         verify_bare(bare, hashed_application + flags + counter + hashlib.sha256(data).digest())
 
@@ -85,7 +80,7 @@ def passkey_verifier(origin: str, verify_bare: _Verify) -> _Verify:
     """Return the same for a passkey; its owner showed a finger, a face or a PIN on the page at ``origin``."""
     if not is_page_origin(origin):
         raise InvalidKeyError(
-            f"a passkey signs for a page such as https://approve.acme.example, this one for {quoted(origin)}",
+            f"a passkey signs for a page such as https://acme.example, not {quoted(origin)}"
         )
     hashed_host = hashlib.sha256(page_host(origin).encode()).digest()
 
@@ -96,17 +91,13 @@ def passkey_verifier(origin: str, verify_bare: _Verify) -> _Verify:
             named_origin, client_data, extensions = reader.string(), reader.string(), reader.string()
             reader.require_end()
         except ValueError as reason:
-            raise _malformed(reason) from None
+            raise BadSignatureError(f"the signature is malformed: {reason}") from None
         if bool(flags[0] & _EXTENDED) != bool(extensions):
-            raise _malformed("the flags contradict the extensions")
+            raise BadSignatureError("the signature is malformed: its flags contradict its extensions")
         if flags[0] & (_TOUCHED | _VERIFIED) != _TOUCHED | _VERIFIED:
-            raise BadSignatureError(
-                "the security key was not touched, or the passkey got no finger, face or PIN"
-            )
+            raise BadSignatureError("the passkey was not touched, or got no finger, face or PIN")
         if named_origin != origin.encode() or not _is_asked_by(origin, message, client_data):
-            raise BadSignatureError(
-                "a passkey signed for another page than its own, or for another statement"
-            )
+            raise BadSignatureError("the passkey signed on another page, or for another message")
         verify_bare(bare, hashed_host + flags + counter + extensions + hashlib.sha256(client_data).digest())
 
     return verify
@@ -114,10 +105,10 @@ def passkey_verifier(origin: str, verify_bare: _Verify) -> _Verify:
 
 def _begin(signature: bytes, signature_type: bytes) -> tuple[SshReader, bytes]:
     if len(signature) > MAX_SIGNATURE_BYTES:
-        raise ValueError(f"no signature has {len(signature):,} bytes")
+        raise ValueError(f"it has more than {MAX_SIGNATURE_BYTES} bytes")
     reader = SshReader(signature)
     if reader.string() != signature_type:
-        raise ValueError(f"this is no {signature_type.decode()} signature")
+        raise ValueError(f"its type is not {signature_type.decode()}")
     bare = reader.string()
     return reader, der_from_ssh(bare) if b"ecdsa" in signature_type else bare
 
@@ -132,7 +123,3 @@ def _is_asked_by(origin: str, message: bytes, client_data: bytes) -> bool:
     old = b'{"type":"webauthn.get","challenge":"%b","origin":"%b"' % (challenge, origin.encode())
     whole = old + b',"crossOrigin":false'
     return client_data in (old + b"}", whole + b"}") or client_data.startswith(whole + b',"')
-
-
-def _malformed(reason: object) -> BadSignatureError:
-    return BadSignatureError(f"{reason}")

@@ -47,7 +47,7 @@ class Envelope(JsonObject):
         if self.payloadType != PAYLOAD_TYPE:
             raise FormatError(f"expected the payloadType {PAYLOAD_TYPE}, got {quoted(self.payloadType)}")
         if any(one.keyid >= other.keyid for one, other in pairwise(self.signatures)):
-            raise FormatError("expected signatures in ascending order of their keyids, got another")
+            raise FormatError("the signatures are not in ascending order of their keyids, or one is repeated")
 
 
 def pre_authentication_encoding(payload_type: str, payload: bytes) -> bytes:

@@ -2,35 +2,26 @@
 """DER (as far as ECDSA needs it), base64, PEM and OpenSSH's strings, each read in one spelling only."""
 
 import base64
-import binascii
 from typing import Annotated, Final, TypeAlias
 
 from quorumseal.proofs.strict_json.objects import text_format
 from quorumseal.refusal import FormatError
 
-INTEGER: Final = 0x02
-SEQUENCE: Final = 0x30
-_LONG_FORM = 0x80
-_PEM_LINE_CHARS = 64
-_MAX_PEM_BYTES = 16 * 1024
-
-
-def encode_der(tag: int, content: bytes) -> bytes:
-    size = len(content)
-    if size < _LONG_FORM:
-        return bytes((tag, size)) + content
-    digits = size.to_bytes((size.bit_length() + 7) // 8)
-    return bytes((tag, _LONG_FORM | len(digits))) + digits + content
+_DER_INTEGER, _DER_SEQUENCE = 0x02, 0x30
+_MAX_NUMBER_BYTES: Final = 33
+"""Of P-256, with the zero that keeps a number positive.  So DER needs one byte for each length."""
+_PEM_LINE_CHARS: Final = 64
+_MAX_PEM_BYTES: Final = 16 * 1024
 
 
 def decode_base64(text: str) -> bytes:
     """Read canonical base64 with padding (RFC 4648, section 4); raise a ValueError for any other."""
     try:
         data = base64.b64decode(text, validate=True)
-    except (binascii.Error, ValueError):
-        raise ValueError("not base64") from None
+    except ValueError:
+        raise ValueError("this is not base64") from None
     if encode_base64(data) != text:
-        raise ValueError("base64 in another spelling than the canonical one")
+        raise ValueError("this is not base64 in its one spelling")
     return data
 
 
@@ -50,17 +41,17 @@ def read_pem(pem: bytes | str, *labels: str) -> tuple[str, bytes]:
     try:
         text = pem if isinstance(pem, str) else pem.decode("ascii")
     except UnicodeDecodeError:
-        raise ValueError("got bytes that are not ASCII") from None
+        raise ValueError("it is not ASCII") from None
     if len(text) > _MAX_PEM_BYTES:
-        raise ValueError(f"got {len(text)} bytes, more than {_MAX_PEM_BYTES}")
+        raise ValueError(f"it has more than {_MAX_PEM_BYTES} bytes")
     lines = text.strip().splitlines()
     for label in labels:
         if lines and lines[0] == f"-----BEGIN {label}-----":
             der = decode_base64("".join(lines[1:-1]))
             if write_pem(label, der).decode().splitlines() != lines:
-                raise ValueError("got PEM that is folded or ended in an unusual way")
+                raise ValueError("it is folded or ended in an unusual way")
             return label, der
-    raise ValueError(f"got no line that says BEGIN {' or BEGIN '.join(labels)}")
+    raise ValueError(f"its first line does not say BEGIN {' or BEGIN '.join(labels)}")
 
 
 def ssh_string(data: bytes) -> bytes:
@@ -71,9 +62,12 @@ def ssh_string(data: bytes) -> bytes:
 def der_from_ssh(numbers: bytes) -> bytes:
     """Return an ECDSA signature in DER; OpenSSH writes its two numbers without a frame (RFC 5656)."""
     reader = SshReader(numbers)
-    both = encode_der(INTEGER, reader.string()) + encode_der(INTEGER, reader.string())
+    both = reader.string(), reader.string()
     reader.require_end()
-    return encode_der(SEQUENCE, both)
+    if any(len(number) > _MAX_NUMBER_BYTES for number in both):
+        raise ValueError("a number is too long")
+    content = b"".join(bytes((_DER_INTEGER, len(number))) + number for number in both)
+    return bytes((_DER_SEQUENCE, len(content))) + content
 
 
 class SshReader:
@@ -99,12 +93,11 @@ class SshReader:
             raise ValueError("something follows it")
 
 
-def parse_base64(text: str) -> bytes:
-    """Return the bytes of a field; refuse any other spelling of them."""
+def _read_base64(text: str) -> bytes:
     try:
         return decode_base64(text)
     except ValueError as reason:
         raise FormatError(str(reason)) from None
 
 
-Base64: TypeAlias = Annotated[bytes, text_format(parse_base64, encode_base64)]
+Base64: TypeAlias = Annotated[bytes, text_format(_read_base64, encode_base64)]

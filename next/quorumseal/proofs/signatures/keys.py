@@ -13,7 +13,8 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import InvalidKeyError
 from quorumseal.value import Value, field
 
-_PEM_LABEL = "PUBLIC KEY"
+_PEM_LABEL: Final = "PUBLIC KEY"
+_OTHER_CURVE: Final = "this key is neither of Ed25519 nor of P-256"
 
 
 @unique
@@ -72,9 +73,7 @@ class PublicKey(Value, kw_only=False):
         algorithm = _ALGORITHMS[self.scheme]
         # A fixed prefix and length instead of a parser: one key has one spelling.
         if not self.spki.startswith(algorithm.SPKI_PREFIX) or len(self.raw) != algorithm.RAW_BYTES:
-            raise InvalidKeyError(
-                f"this is no SubjectPublicKeyInfo of an {self.scheme} key: {self.spki[:96].hex()}",
-            )
+            raise InvalidKeyError(f"this is not a SubjectPublicKeyInfo of the scheme {self.scheme}")
         object.__setattr__(self, "_verify", self._verifier(algorithm.verifier(self.raw)))
 
     def _verifier(self, verify_bare: Callable[[bytes, bytes], None]) -> Callable[[bytes, bytes], None]:
@@ -86,7 +85,7 @@ class PublicKey(Value, kw_only=False):
             case Scheme.PASSKEY:
                 return authenticators.passkey_verifier(self.application, verify_bare)
         if self.application:
-            raise InvalidKeyError(f"an {self.scheme} key signs for no application")
+            raise InvalidKeyError(f"a key of the scheme {self.scheme} signs for no application")
         return verify_bare
 
     def __reduce__(self) -> tuple[type["PublicKey"], tuple[Scheme, bytes, str]]:
@@ -102,7 +101,7 @@ class PublicKey(Value, kw_only=False):
         try:
             _, spki = read_pem(pem, _PEM_LABEL)
         except ValueError as error:
-            raise InvalidKeyError(f"expected a public key as a PEM file: {error}") from None
+            raise InvalidKeyError(f"this is not a public key in PEM: {error}") from None
         return cls(_scheme_of(spki), spki)
 
     @classmethod
@@ -115,7 +114,7 @@ class PublicKey(Value, kw_only=False):
         for scheme in Scheme.SECURITY_KEY_ED25519, Scheme.SECURITY_KEY_P256:
             if blob.startswith(_SSH_PREFIXES[scheme]):
                 return cls._from_security_key(scheme, blob.removeprefix(_SSH_PREFIXES[scheme]))
-        raise _unknown_key_kind("key of OpenSSH's")
+        raise InvalidKeyError(_OTHER_CURVE)
 
     @classmethod
     def _from_security_key(cls, scheme: Scheme, rest: bytes) -> "PublicKey":
@@ -171,11 +170,7 @@ def _scheme_of(spki: bytes) -> Scheme:
     for scheme in PLAIN_SCHEMES:
         if spki.startswith(_ALGORITHMS[scheme].SPKI_PREFIX):
             return scheme
-    raise _unknown_key_kind("SubjectPublicKeyInfo")
-
-
-def _unknown_key_kind(key_form: str) -> InvalidKeyError:
-    return InvalidKeyError(f"this {key_form} is not of {' or '.join(PLAIN_SCHEMES)}")
+    raise InvalidKeyError(_OTHER_CURVE)
 
 
 class PrivateKey(Protocol):
@@ -184,11 +179,9 @@ class PrivateKey(Protocol):
     @property
     def public(self) -> PublicKey:
         """The matching public key."""
-        ...
 
     def sign(self, message: bytes) -> bytes:
         """Return the signature of ``message``."""
-        ...
 
 
 class Ed25519PrivateKey(Value, kw_only=False, eq=False):
@@ -225,10 +218,9 @@ class P256PrivateKey(Value, kw_only=False, eq=False):
 
 def generate_key(scheme: Scheme, randomness: Callable[[int], bytes]) -> Ed25519PrivateKey | P256PrivateKey:
     """Return a new key from ``randomness(size)``, which must be fit for secrets."""
-    return _GENERATORS[scheme](randomness)
-
-
-_GENERATORS: dict[Scheme, Callable[[Callable[[int], bytes]], Ed25519PrivateKey | P256PrivateKey]] = {
-    Scheme.ED25519: lambda randomness: Ed25519PrivateKey(randomness(ed25519.SECRET_BYTES)),
-    Scheme.ECDSA_P256: lambda randomness: P256PrivateKey(p256.scalar_from(randomness)),
-}
+    match scheme:
+        case Scheme.ED25519:
+            return Ed25519PrivateKey(randomness(ed25519.SECRET_BYTES))
+        case Scheme.ECDSA_P256:
+            return P256PrivateKey(p256.scalar_from(randomness))
+    raise ValueError(f"only an authenticator makes a key of the scheme {scheme}")

@@ -2,7 +2,7 @@
 """ECDSA over P-256 with SHA-256, signatures in strict DER (FIPS 186-5; RFC 3279, section 2.2.3).
 
 ``cryptography`` is loaded at the first such key, to keep verifiers quick that meet none.  ECDSA has two valid
-S for every R, which is harmless: Quorumseal never counts, hashes or compares signatures.
+S for every R, which is harmless: a statement is known by its payload, never by its signature.
 """
 
 from collections.abc import Callable
@@ -32,16 +32,16 @@ def verifier(raw: bytes) -> Callable[[bytes, bytes], None]:
     try:
         key = ec.EllipticCurvePublicKey.from_encoded_point(ec.SECP256R1(), raw)
     except ValueError:
-        raise InvalidKeyError(f"not on the curve P-256: {raw.hex()}") from None
+        raise InvalidKeyError(f"this point is not on the curve P-256: {raw.hex()}") from None
     algorithm = _ecdsa_for_verifying()
 
     def verify(signature: bytes, message: bytes) -> None:
         try:
             r, s = utils.decode_dss_signature(signature)
         except ValueError:
-            raise BadSignatureError("no ECDSA signature in DER") from None
+            raise BadSignatureError("the signature is malformed: it is not two numbers in DER") from None
         if not (0 < r < _N and 0 < s < _N) or utils.encode_dss_signature(r, s) != signature:
-            raise BadSignatureError("an ECDSA signature has 0 < r, s < n")
+            raise BadSignatureError("the signature is malformed: a number is out of range or spelt otherwise")
         try:
             key.verify(signature, message, algorithm)
         except InvalidSignature:

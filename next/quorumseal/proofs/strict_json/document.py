@@ -10,27 +10,27 @@ import re
 from collections import Counter
 from collections.abc import Callable
 from itertools import accumulate
-from typing import NoReturn, TypeAlias
+from typing import Final, NoReturn, TypeAlias
 
 from quorumseal.refusal import FormatError, quoted
 
 JsonValue: TypeAlias = dict[str, "JsonValue"] | list["JsonValue"] | str | int | bool | None
 
-MAX_DOCUMENT_BYTES = 1 << 20
-MAX_DEPTH = 32
-MAX_VALUES = 250_000  # an empty list takes 3 bytes, and twenty times that in memory
-MAX_INTEGER = 2**53 - 1  # a reader that uses doubles would see a larger one as another number
+DEFAULT_MAX_BYTES: Final = 1 << 20
+MAX_DEPTH: Final = 32
+MAX_VALUES: Final = 250_000  # an empty list takes 3 bytes, and twenty times that in memory
+MAX_INTEGER: Final = 2**53 - 1  # a reader that uses doubles would see a larger one as another number
 
-_WHITESPACE = " \t\n\r"
+_WHITESPACE: Final = " \t\n\r"
 _DEPTH_CHANGE: Callable[[int], int] = {ord("["): 1, ord("{"): 1, ord("]"): -1, ord("}"): -1}.__getitem__
-_NOT_STRUCTURE = bytes(byte for byte in range(256) if byte not in b"[]{},")
-_MAX_SHOWN_CHARS = 40
-_BEYOND_BASIC_PLANE = re.compile("[\U00010000-\U0010ffff]")
+_NOT_STRUCTURE: Final = bytes(byte for byte in range(256) if byte not in b"[]{},")
+_BEYOND_BASIC_PLANE: Final = re.compile("[\U00010000-\U0010ffff]")
+_TOO_MANY_VALUES: Final = f"the document has more than {MAX_VALUES} values"
 
 
-def read_json(data: bytes, *, max_bytes: int = MAX_DOCUMENT_BYTES) -> JsonValue:
+def read_json(data: bytes, *, max_bytes: int = DEFAULT_MAX_BYTES) -> JsonValue:
     if len(data) > max_bytes:
-        raise FormatError(f"this has {len(data)} bytes, and at most {max_bytes} belong here")
+        raise FormatError(f"the document has more than {max_bytes} bytes")
     if data.startswith(b"\xef\xbb\xbf"):
         raise FormatError("the document begins with a byte order mark")
     try:
@@ -41,9 +41,11 @@ def read_json(data: bytes, *, max_bytes: int = MAX_DOCUMENT_BYTES) -> JsonValue:
     try:
         value, end = _DECODER.raw_decode(text, len(text) - len(text.lstrip(_WHITESPACE)))
     except json.JSONDecodeError as error:
-        raise FormatError(f"no JSON at line {error.lineno} column {error.colno}: {error.msg}") from None
+        raise FormatError(
+            f"this is not JSON at line {error.lineno} column {error.colno}: {error.msg}"
+        ) from None
     if text[end:].strip(_WHITESPACE):
-        raise FormatError(f"after the JSON stands {quoted(text[end:])}")
+        raise FormatError(f"{quoted(text[end:])} follows the document")
     plain = text.isascii() and "\\u" not in text
     del text  # it may take four times the bytes of the document, and a check may take as much again
     if not plain:
@@ -57,11 +59,9 @@ def write_json(value: JsonValue) -> bytes:
         data = canonical_json(value)
         same = read_json(data, max_bytes=len(data)) == value
     except (ValueError, TypeError, AttributeError, RecursionError, FormatError) as error:
-        raise ValueError(
-            f"expected a value that strict JSON can carry, got one that it cannot: {error}"
-        ) from error
+        raise ValueError(f"strict JSON cannot carry this value: {error}") from error
     if not same:
-        raise ValueError("expected text keys and lists, got others: they would be read back as another value")
+        raise ValueError("strict JSON cannot carry this value: it would be read back as another")
     return data
 
 
@@ -93,18 +93,14 @@ def _check_structure(data: bytes) -> None:
     if b"\\" in data:
         data = data.replace(b"\\\\", b"").replace(b'\\"', b"")
     if data.count(b'"') > 4 * MAX_VALUES:  # a value has at most two texts: its own, and its name's
-        raise _too_many_values()
+        raise FormatError(_TOO_MANY_VALUES)
     marks = b"".join(data.split(b'"')[::2]).translate(None, _NOT_STRUCTURE)
     brackets = marks.replace(b",", b"")
     if len(marks) - brackets.count(b"]") - brackets.count(b"}") > MAX_VALUES:
-        raise _too_many_values()
+        raise FormatError(_TOO_MANY_VALUES)
     depth = max(accumulate(map(_DEPTH_CHANGE, brackets)), default=0)
     if depth > MAX_DEPTH:
-        raise FormatError(f"at most {MAX_DEPTH} levels of objects and lists, not {depth}")
-
-
-def _too_many_values() -> FormatError:
-    return FormatError("the document has too many values")
+        raise FormatError(f"the document has more than {MAX_DEPTH} levels of objects and lists")
 
 
 def _check_texts(value: JsonValue) -> None:
@@ -126,7 +122,7 @@ def _check_text(text: str) -> None:
     try:
         text.encode()
     except UnicodeEncodeError:
-        raise FormatError(f"half a surrogate pair is in {quoted(text)}") from None
+        raise FormatError(f"{quoted(text)} has half a surrogate pair") from None
 
 
 def _read_object(pairs: list[tuple[str, JsonValue]]) -> dict[str, JsonValue]:
@@ -142,17 +138,17 @@ def _read_integer(digits: str) -> int:
         _refuse_number(digits)
     # The length first: Python takes long to convert a very long number.
     if len(digits) > len(str(-MAX_INTEGER)) or abs(int(digits)) > MAX_INTEGER:
-        raise FormatError(f"{digits[:_MAX_SHOWN_CHARS]} is beyond ±{MAX_INTEGER}")
+        raise FormatError(f"{quoted(digits)} is beyond ±{MAX_INTEGER}")
     return int(digits)
 
 
 def _refuse_number(number: str) -> NoReturn:
-    raise FormatError(f"{number[:_MAX_SHOWN_CHARS]} is no plain integer")
+    raise FormatError(f"{quoted(number)} is not a plain integer")
 
 
-_ENCODER = json.JSONEncoder(ensure_ascii=False, sort_keys=True, separators=(",", ":"))
-_UNSORTED_ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
-_DECODER = json.JSONDecoder(
+_ENCODER: Final = json.JSONEncoder(ensure_ascii=False, sort_keys=True, separators=(",", ":"))
+_UNSORTED_ENCODER: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
+_DECODER: Final = json.JSONDecoder(
     object_pairs_hook=_read_object,
     parse_int=_read_integer,
     parse_float=_refuse_number,

@@ -4,13 +4,13 @@
 import json
 import re
 from enum import StrEnum
-from typing import TypeVar
+from typing import Final, TypeVar
 
 from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue
 from quorumseal.refusal import FormatError, quoted
 
 _Choice = TypeVar("_Choice", bound=StrEnum)
-_PLAIN_NAME = re.compile(r"[A-Za-z_$][A-Za-z0-9_$-]{0,63}")
+_PLAIN_NAME: Final = re.compile(r"[A-Za-z_$][A-Za-z0-9_$-]{0,63}")
 
 
 class Fields:
@@ -60,14 +60,9 @@ class Fields:
             raise self.invalid_field(name, "a text")
         return value
 
-    def optional_text(self, name: str) -> str | None:
-        """Return a text, or None without the field; null is refused."""
-        return self.text(name) if name in self else None
-
-    def require_constant(self, name: str, expected: str | int) -> None:
-        value = self.value(name)
-        if type(value) is not type(expected) or value != expected:
-            raise self.invalid_field(name, _shown(expected))
+    def require_constant(self, name: str, expected: str) -> None:
+        if self.value(name) != expected:
+            raise self.invalid_field(name, quoted(expected))
 
     def choice(self, name: str, choices: type[_Choice]) -> _Choice:
         text = self.text(name)
@@ -95,9 +90,6 @@ class Fields:
         """Return the fields of an object; ``require_all_read`` checks them, too."""
         return self._child(self.value(name), name)
 
-    def optional_object(self, name: str) -> "Fields | None":
-        return self.object(name) if name in self else None
-
     def objects(self, name: str) -> "list[Fields]":
         return [self._child(item, name, index) for index, item in enumerate(self.values(name))]
 
@@ -119,7 +111,7 @@ class Fields:
         """Refuse unread fields, here and in the objects read from here."""
         for name in self._values:
             if name not in self._read:
-                raise FormatError(f"{self.path(name)}: expected only known fields, got this one")
+                raise FormatError(f"{self.path(name)} is not a known field")
         for child in self._children:
             child.require_all_read()
 

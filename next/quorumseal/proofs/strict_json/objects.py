@@ -20,9 +20,9 @@ from typing import Annotated, Any, Final, Self, TypeAlias, TypeVar, get_args, ge
 from quorumseal.proofs.strict_json import values
 from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue
 from quorumseal.proofs.strict_json.fields import Fields
-from quorumseal.value import Value
+from quorumseal.refusal import FormatError
+from quorumseal.value import Value, instant_text
 
-_DIGITS: Final = frozenset("0123456789abcdef")
 _MAX_SECONDS: Final = 366 * 86400
 
 
@@ -32,6 +32,7 @@ class FieldFormat(Value, kw_only=False, eq=False):
     read: Callable[[Fields, str], Any]
     write: Callable[[Any], JsonValue] = lambda value: value
     read_all: Callable[[Fields, str], Iterable[Any]] | None = None
+    """How a list of such values is read; None where none is ever listed."""
     unit: str = ""
     """A suffix of the field's name."""
 
@@ -49,26 +50,18 @@ class Between(Value, kw_only=False):
 
 
 def text_format(parse: Callable[[str], Any], write: Callable[[Any], str] = str) -> FieldFormat:
-    """Return the format of a text that ``parse`` checks."""
+    """Return the format of a text that ``parse`` checks.  Its refusals get the path of the field."""
+
+    def read(text: str, fields: Fields, name: str) -> Any:
+        try:
+            return parse(text)
+        except FormatError as error:
+            raise FormatError(f"{fields.path(name)}: {error.facts['detail']}") from None
+
     return FieldFormat(
-        lambda fields, name: parse(fields.text(name)),
+        lambda fields, name: read(fields.text(name), fields, name),
         write,
-        lambda fields, name: map(parse, fields.texts(name)),
-    )
-
-
-def hex_format(size: int) -> FieldFormat:
-    what = f"{2 * size} lower-case hexadecimal digits"
-
-    def parse(digits: str, fields: Fields, name: str) -> bytes:
-        if len(digits) != 2 * size or not _DIGITS.issuperset(digits):
-            raise fields.invalid_field(name, what)
-        return bytes.fromhex(digits)
-
-    return FieldFormat(
-        lambda fields, name: parse(fields.text(name), fields, name),
-        bytes.hex,
-        lambda fields, name: [parse(each, fields, name) for each in fields.texts(name)],
+        lambda fields, name: [read(text, fields, name) for text in fields.texts(name)],
     )
 
 
@@ -92,7 +85,7 @@ Origin: TypeAlias = Annotated[str, text_format(values.check_log_origin)]
 ProductVersion: TypeAlias = Annotated[str, text_format(values.check_version)]
 ArtifactName: TypeAlias = Annotated[str, text_format(values.check_artifact_name)]
 Address: TypeAlias = Annotated[str, text_format(values.check_address)]
-Hash: TypeAlias = Annotated[bytes, hex_format(32)]
+Hash: TypeAlias = Annotated[bytes, text_format(values.read_hash, bytes.hex)]
 Utf8: TypeAlias = Annotated[bytes, text_format(str.encode, bytes.decode)]
 AnyObject: TypeAlias = Annotated[dict[str, JsonValue], FieldFormat(_read_any_object)]
 
@@ -202,7 +195,7 @@ def _duration_format(bounds: Between) -> FieldFormat:
 
 def _list_format(each: FieldFormat, bounds: Between | None) -> FieldFormat:
     read_all = each.read_all
-    assert read_all is not None  # noqa: S101 - nothing else is listed
+    assert read_all is not None  # noqa: S101 - a mistake in a class of ours
 
     def read(fields: Fields, name: str) -> tuple[Any, ...]:
         if bounds is not None and not bounds.minimum <= len(fields.values(name)) <= bounds.maximum:
@@ -235,5 +228,5 @@ def _object_format(kind: type[JsonObject]) -> FieldFormat:
 _FORMATS: Final[dict[Any, FieldFormat]] = {
     str: text_format(str),
     bool: FieldFormat(Fields.flag),
-    datetime: text_format(values.read_instant, values.instant_text),
+    datetime: text_format(values.read_instant, instant_text),
 }

@@ -11,8 +11,9 @@ from datetime import UTC, datetime
 from typing import Final
 
 from quorumseal.refusal import FormatError, quoted
-from quorumseal.value import instant_text as instant_text
+from quorumseal.value import instant_text
 
+_HASH: Final = re.compile(r"[0-9a-f]{64}")
 _DIGEST: Final = re.compile(r"sha256:[0-9a-f]{64}")
 _NAME: Final = re.compile(r"[a-z0-9](?:[a-z0-9._-]{0,62}[a-z0-9])?")
 _ORIGIN: Final = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9._/:~-]{0,126}[A-Za-z0-9])?")
@@ -31,8 +32,12 @@ def check_digest(text: str) -> str:
     return _check_pattern(_DIGEST, text, "a digest such as sha256:<64 hexadecimal digits>")
 
 
+def read_hash(text: str) -> bytes:
+    return bytes.fromhex(_check_pattern(_HASH, text, "64 lower-case hexadecimal digits"))
+
+
 def check_name(text: str) -> str:
-    """Return the name of a signer, role, check, product or organisation, if it is valid."""
+    """Return the name of a signer, role, check, product, scheme or organisation, if it is valid."""
     return _check_pattern(_NAME, text, "a name of a-z 0-9 . _ - (1 to 64, letters or digits at both ends)")
 
 
