@@ -1,0 +1,171 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Security keys and passkeys: a signature counts if its owner touched the key, for this message and page."""
+
+import json
+import shutil
+import subprocess
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE
+from quorumseal.proofs.signatures.encodings import SshReader, encode_base64, ssh_string, write_pem
+from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey, Scheme
+from quorumseal.refusal import BadSignatureError, InvalidKeyError
+from quorumseal.value import replace
+from tests.proofs.refusals import refuses
+from tests.stage.authenticators import EXTENDED, PAGE, SYNCED, TOUCHED, VERIFIED, Passkey, SecurityKey
+from tests.stage.keys import secret
+from tests.stage.table import for_each_row
+
+VECTORS = json.loads(Path(__file__).with_name("authenticator_vectors.json").read_text())
+"""Signatures of OpenSSH's software authenticator, and of Chromium's."""
+ED25519, P256 = secret("alice"), secret("alice/p256")
+PASSKEY = Passkey(bare=P256)
+
+
+@for_each_row("vector", VECTORS, ids=lambda vector: vector["name"])
+def test_each_vector_has_its_verdict(vector: dict[str, str]) -> None:
+    key = PublicKey(Scheme(vector["scheme"]), bytes.fromhex(vector["spki"]), vector["application"])
+    assert key.fingerprint == vector["fingerprint"]
+    signature, signed = bytes.fromhex(vector["signature"]), bytes.fromhex(vector["signed"])
+    if "refusal" not in vector:
+        key.verify(signature, signed)
+        return
+    with refuses(BadSignatureError, vector["refusal"]):
+        key.verify(signature, signed)
+
+
+@for_each_row(
+    "changed, detail",
+    [
+        ({}, None),
+        ({"flags": TOUCHED | VERIFIED | SYNCED}, None),
+        ({"members": ()}, None),  # an old browser
+        ({"members": (("crossOrigin", False), ("more", "words"))}, None),
+        ({"flags": TOUCHED | VERIFIED | EXTENDED, "extensions": b"\xa0"}, None),
+        ({"flags": TOUCHED}, "not touched"),
+        ({"flags": VERIFIED}, "not touched"),
+        ({"asked_by": "https://approve.acme.example.evil.example"}, "another page"),
+        ({"asked_by": "https://acme.example"}, "another page"),
+        ({"members": (("crossOrigin", True),)}, "another page"),
+        ({"members": (("topOrigin", "https://evil.example"),)}, "another page"),
+        ({"flags": TOUCHED | VERIFIED | EXTENDED}, "is malformed"),
+        ({"extensions": b"\xa0"}, "is malformed"),
+        ({"members": (("crossOrigin", False), ("more", "x" * 1000))}, "is malformed"),
+    ],
+)
+def test_a_passkey_signs_on_its_own_page_after_a_finger_a_face_or_a_pin(
+    changed: dict[str, Any], detail: str | None
+) -> None:
+    made = replace(PASSKEY, **changed).sign(b"yes")
+    if detail is None:
+        PASSKEY.public.verify(made, b"yes")
+        return
+    with refuses(BadSignatureError, detail):
+        PASSKEY.public.verify(made, b"yes")
+
+
+@for_each_row("bare", [ED25519, P256], ids=["Ed25519", "P-256"])
+def test_a_security_key_signs_after_a_touch(bare: PrivateKey) -> None:
+    key = SecurityKey(bare=bare)
+    key.public.verify(key.sign(b"yes"), b"yes")
+    assert PublicKey.from_ssh(key.public.ssh_blob) == key.public
+    for flags, detail in ((0, "not touched"), (TOUCHED | EXTENDED, "is malformed")):
+        with refuses(BadSignatureError, detail):
+            key.public.verify(replace(key, flags=flags).sign(b"yes"), b"yes")
+    with refuses(BadSignatureError, "is invalid"):
+        key.public.verify(key.sign(b"no"), b"yes")
+    for other in (key.sign(b"yes")[:-1], key.sign(b"yes") + b"\0", PASSKEY.sign(b"yes"), b""):
+        with refuses(BadSignatureError, "is malformed"):
+            key.public.verify(other, b"yes")
+
+
+def test_no_byte_of_a_signature_can_be_changed() -> None:
+    for key in (PASSKEY, SecurityKey(bare=P256), SecurityKey(bare=ED25519)):
+        made = key.sign(b"yes")
+        for place in range(len(made)):
+            other = made[:place] + bytes([made[place] ^ 1]) + made[place + 1 :]
+            with pytest.raises(BadSignatureError):
+                key.public.verify(other, b"yes")
+
+
+@for_each_row(
+    "scheme, application",
+    [
+        (Scheme.PASSKEY, application)
+        for application in (
+            "",
+            "ssh:",
+            "approve.acme.example",
+            "http://approve.acme.example",
+            "https://approve.acme.example/",
+            "https://Approve.acme.example",
+            "https://approve.acme.example:443",
+            "http://localhost:80",
+            "https://approve..example",
+            f"{PAGE}\n",
+            f"https://{'a.' * 60}example",
+        )
+    ]
+    + [(Scheme.SECURITY_KEY_P256, application) for application in ("", PAGE, "ssh: ", "ssh:\n", "SSH:")]
+    + [(Scheme.ECDSA_P256, "ssh:")],
+)
+def test_what_a_key_signs_for_has_one_spelling(scheme: Scheme, application: str) -> None:
+    with refuses(InvalidKeyError, "signs for"):
+        PublicKey.from_raw(scheme, P256.public.raw, application)
+
+
+def test_a_key_as_openssh_writes_it_is_read_to_its_end() -> None:
+    blob = SecurityKey(bare=ED25519).public.ssh_blob
+    for other in (blob[:-1], blob + b"\0", blob[:-1] + b"\xff"):
+        with refuses(InvalidKeyError, "not as OpenSSH writes it"):
+            PublicKey.from_ssh(other)
+
+
+@pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="no comparison, for want of ssh-keygen")
+@for_each_row("vector", [each for each in VECTORS if "refusal" not in each], ids=lambda each: each["name"])
+def test_ssh_keygen_accepts_each_signature(vector: dict[str, str], tmp_path: Path) -> None:
+    key = PublicKey(Scheme(vector["scheme"]), bytes.fromhex(vector["spki"]), vector["application"])
+    assert not key.is_plain
+    signers, signature = tmp_path / "signers", tmp_path / "signature"
+    kind = SshReader(key.ssh_blob).string().decode()
+    signers.write_text(f"alice {kind} {encode_base64(key.ssh_blob)}\n")
+    parts = key.ssh_blob, STATEMENT_NAMESPACE.encode(), b"", b"sha512", bytes.fromhex(vector["signature"])
+    signature.write_bytes(write_pem("SSH SIGNATURE", b"SSHSIG\0\0\0\1" + b"".join(map(ssh_string, parts))))
+    verify = ["ssh-keygen", "-Y", "verify", "-f", str(signers), "-I", "alice", "-n", STATEMENT_NAMESPACE]
+    subprocess.run(
+        [*verify, "-s", str(signature)],
+        input=bytes.fromhex(vector["signed"]),
+        check=True,
+        capture_output=True,
+    )
+
+
+@for_each_row(
+    "origin", ["https://a", "https://acme.example:8443", "http://localhost", f"https://{'a.' * 59}ab"]
+)
+def test_a_passkey_works_on_any_secure_page(origin: str) -> None:
+    key = replace(PASSKEY, origin=origin, asked_by=origin)
+    key.public.verify(key.sign(b"yes"), b"yes")
+
+
+def test_a_signature_has_at_most_1024_bytes() -> None:
+    padded = (
+        replace(PASSKEY, members=(("crossOrigin", False), ("x", "x" * size))) for size in range(600, 700)
+    )
+    by_size = {len(made): made for made in (key.sign(b"yes") for key in padded)}
+    PASSKEY.public.verify(by_size[1024], b"yes")
+    with refuses(BadSignatureError, "more than 1024 bytes"):
+        PASSKEY.public.verify(by_size[1025], b"yes")
+
+
+@for_each_row("zeros", [1, 2, 300])
+def test_the_numbers_of_a_signature_have_no_zeros_to_spare(zeros: int) -> None:
+    key = SecurityKey(bare=P256)
+    reader = SshReader(key.sign(b"yes"))
+    kind, numbers, rest = reader.string(), SshReader(reader.string()), reader.take(5)
+    padded = ssh_string(bytes(zeros) + numbers.string()) + ssh_string(numbers.string())
+    with refuses(BadSignatureError, "is malformed"):
+        key.public.verify(ssh_string(kind) + ssh_string(padded) + rest, b"yes")

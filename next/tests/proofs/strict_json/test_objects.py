@@ -1,0 +1,143 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A class of values says how it is written; nothing that it would not write is read."""
+
+import re
+from datetime import UTC, datetime, timedelta
+from enum import StrEnum
+from typing import Annotated
+
+from quorumseal.proofs.strict_json.document import JsonValue
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.objects import (
+    AnyObject,
+    Between,
+    Digest,
+    Hash,
+    Inline,
+    JsonObject,
+    Name,
+    NotInJson,
+    Utf8,
+)
+from quorumseal.refusal import FormatError
+from tests.proofs.refusals import refuses
+from tests.stage.table import for_each_row
+
+HASH = b"\x07" * 32
+
+
+class Colour(StrEnum):
+    RED = "red"
+    BLUE = "blue"
+
+
+class Place(JsonObject):
+    shelf: Name
+    row: Annotated[int, Between(1)]
+
+
+class Box(JsonObject):
+    place: Inline[Place]
+    label: NotInJson[str]
+    colour: Colour
+    lasts: Annotated[timedelta, Between(1, 60)]
+    packed: datetime
+    owners: Annotated[frozenset[Name], Between(1, 2)]
+    hashes: tuple[Hash, ...]
+    seal: Hash
+    notes: Annotated[tuple[Utf8, ...], Between(0, 2)] = ()
+    inside: tuple[Place, ...] = ()
+    full: bool = False
+    count: int = 0
+    waits: timedelta = timedelta(0)
+    extra: AnyObject | None = None
+    lid: Place | None = None
+    digest: Digest | None = None
+
+
+BOX = Box(
+    place=Place(shelf="a", row=1),
+    label="L",
+    colour=Colour.RED,
+    lasts=timedelta(seconds=9),
+    packed=datetime(2026, 12, 23, tzinfo=UTC),
+    owners=frozenset({"erin", "bob"}),
+    hashes=(HASH,),
+    seal=HASH,
+)
+WRITTEN: dict[str, JsonValue] = {
+    "shelf": "a",
+    "row": 1,
+    "colour": "red",
+    "lasts_seconds": 9,
+    "packed": "2026-12-23T00:00:00.000Z",
+    "owners": ["bob", "erin"],
+    "hashes": [HASH.hex()],
+    "seal": HASH.hex(),
+    "notes": [],
+    "inside": [],
+    "full": False,
+    "count": 0,
+    "waits_seconds": 0,
+}
+
+
+def test_an_object_is_written_as_its_fields_say() -> None:
+    assert BOX.to_json() == WRITTEN
+
+
+@for_each_row(
+    "more",
+    [
+        {},
+        {"full": True},
+        {"extra": {"any": [None, -1]}},
+        {"lid": {"shelf": "b", "row": 2}},
+        {"digest": "sha256:" + "0" * 64},
+        {"notes": ["Größe"], "inside": [{"shelf": "c", "row": 3}]},
+    ],
+)
+def test_an_object_that_was_read_is_written_unchanged(more: dict[str, JsonValue]) -> None:
+    fields = Fields({**WRITTEN, **more}, "box")
+    box = Box.read(fields, label="L")
+    fields.require_all_read()
+    assert box.to_json() == {**WRITTEN, **more}
+    assert (box == BOX) is (not more)
+
+
+@for_each_row(
+    ("field", "value", "said"),
+    [
+        ("row", 0, "box.row: expected an integer, 1 or more, got 0"),
+        (
+            "lasts_seconds",
+            61,
+            "box.lasts_seconds: expected an integer, 1 to 60, got 61",
+        ),
+        ("colour", "green", "box.colour: expected one of red, blue"),
+        ("owners", [], "box.owners: expected 1 to 2 items"),
+        ("owners", ["a", "a"], "box.owners: expected each item once"),
+        ("owners", ["b", "a"], "box.owners: expected each item once, in ascending order"),
+        ("owners", ["a", "B"], "box.owners: expected a name"),
+        ("count", -1, "box.count: expected an integer, 0 or more"),
+        ("waits_seconds", 31_622_401, "box.waits_seconds: expected an integer, 0 to 31622400"),
+        ("extra", [], "box.extra: expected an object"),
+        ("extra", None, "box.extra: expected an object, got null"),
+        ("notes", ["a"] * 3, "box.notes: expected 0 to 2 items"),
+        ("hashes", ["00"], "box.hashes: expected 64 lower-case"),
+        ("seal", "A" * 64, "box.seal: expected 64 lower-case"),
+        ("shelf", "A", "box.shelf: expected a name"),
+        ("inside", [{"shelf": "a", "row": "1"}], "box.inside[0].row: expected an int"),
+        ("lid", None, "box.lid: expected an object, got null"),
+    ],
+)
+def test_each_field_is_refused_by_its_own_rule(field: str, value: JsonValue, said: str) -> None:
+    with refuses(FormatError, re.escape(said)):
+        Box.read(Fields({**WRITTEN, field: value}, "box"), label="L")
+
+
+def test_only_a_field_that_may_be_none_may_be_absent() -> None:
+    for name in WRITTEN:
+        kept = {key: value for key, value in WRITTEN.items() if key != name}
+        with refuses(FormatError, f"{name} is missing"):
+            Box.read(Fields(kept), label="L")

@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One spelling for each instant, digest and name; everything else is refused."""
+
+from datetime import UTC, datetime, timedelta, timezone
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from quorumseal.proofs.strict_json import values
+from quorumseal.refusal import FormatError
+from quorumseal.value import instant_text
+from tests.proofs.refusals import refuses
+from tests.stage.table import for_each_row
+
+
+def test_an_instant_has_milliseconds_and_z() -> None:
+    at = datetime(2026, 11, 20, 14, 7, tzinfo=UTC)
+    assert instant_text(at) == "2026-11-20T14:07:00.000Z"
+    assert values.read_instant("2026-11-20T14:07:00.000Z") == at
+
+
+def test_an_instant_elsewhere_is_written_in_utc() -> None:
+    at = datetime(2026, 11, 20, 15, 7, 0, 123_999, tzinfo=timezone(timedelta(hours=1)))
+    assert instant_text(at) == "2026-11-20T14:07:00.123Z"
+    assert values.cut_to_milliseconds(at) == values.read_instant("2026-11-20T14:07:00.123Z")
+
+
+@for_each_row(
+    "text",
+    [
+        "",
+        "2026-11-20",
+        "1999-12-31T23:59:59.999Z",
+        "3000-01-01T00:00:00.000Z",
+        "2026-11-20T14:07:00Z",
+        "2026-11-20T14:07:00.000",
+        "2026-11-20T14:07:00.000z",
+        "2026-11-20t14:07:00.000Z",
+        "2026-11-20 14:07:00.000Z",
+        "2026-11-20T14:07:00.000000Z",
+        "2026-11-20T15:07:00.00+01:0",
+        "2026-11-20T14:07:00,000Z",
+        "2026-13-20T14:07:00.000Z",
+        "2026-02-30T14:07:00.000Z",
+        "2026-11-20T24:00:00.000Z",
+        "2026-11-20T14:07:60.000Z",
+        "٢٠٢٦-11-20T14:07:00.000Z",
+    ],
+)
+def test_other_spellings_of_an_instant_are_refused(text: str) -> None:
+    with refuses(FormatError, "expected an instant"):
+        values.read_instant(text)
+
+
+@given(st.datetimes(timezones=st.just(UTC), min_value=datetime(2000, 1, 1), max_value=datetime(2999, 12, 31)))  # noqa: DTZ001 - the zone is given
+def test_instants_make_the_round_trip(at: datetime) -> None:
+    cut = values.cut_to_milliseconds(at)
+    assert values.read_instant(instant_text(at)) == cut
+
+
+def test_a_digest_names_bytes() -> None:
+    of_abc = "sha256:ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"  # FIPS 180-2, B.1
+    assert values.digest_of(b"abc") == values.check_digest(of_abc) == of_abc
+
+
+@for_each_row(
+    "text", ["", "sha256:", "sha256:" + "A" * 64, "sha256:" + "a" * 63, "sha512:" + "a" * 64, "a" * 64]
+)
+def test_other_spellings_of_a_digest_are_refused(text: str) -> None:
+    with refuses(FormatError, "expected a digest"):
+        values.check_digest(text)
+
+
+@for_each_row("text", ["a", "alice", "a.b_c-d9", "acme.example", "0", "a" * 64])
+def test_a_name_is_lower_case_with_signs_only_within(text: str) -> None:
+    assert values.check_name(text) == text
+
+
+@for_each_row("text", ["", "Alice", "-a", "a-", ".a", "a ", "a\n", "å", "a" * 65, "a/b", "а"])  # noqa: RUF001 - a Cyrillic letter
+def test_malformed_names_are_refused(text: str) -> None:
+    with refuses(FormatError, "expected a name"):
+        values.check_name(text)
+
+
+@for_each_row("text", ["1.0", "2026.11+build-7", "V1", "1-", "v" * 64])
+def test_a_version_begins_with_a_letter_or_digit(text: str) -> None:
+    assert values.check_version(text) == text
+
+
+@for_each_row("text", ["", "-1", "1 0", "1/0", "v" * 65, "1.0\n"])
+def test_malformed_versions_are_refused(text: str) -> None:
+    with refuses(FormatError, "expected a version"):
+        values.check_version(text)
+
+
+@for_each_row("text", ["a", "log.acme.example/1", "Log_a:8443/~b-c", "a" * 128])
+def test_an_origin_is_an_address_without_a_scheme(text: str) -> None:
+    assert values.check_log_origin(text) == text
+
+
+@for_each_row("text", ["", "/a", "a/", "a b", "a+b", "a\n", "å", "a" * 129])
+def test_malformed_origins_are_refused(text: str) -> None:
+    with refuses(FormatError, "expected an origin"):
+        values.check_log_origin(text)
+
+
+@for_each_row("text", ["!", "https://acme.example/~a?b", "a" * 2048])
+def test_an_address_is_visible_ascii(text: str) -> None:
+    assert values.check_address(text) == text
+
+
+@for_each_row("text", ["", "a b", "a\n", "a\x7f", "å", "a" * 2049])
+def test_malformed_addresses_are_refused(text: str) -> None:
+    with refuses(FormatError, "expected an address"):
+        values.check_address(text)
+
+
+@for_each_row(
+    "text",
+    [
+        "a/b/c",
+        "@acme/widget-1.0.tgz",
+        "Отчёт/文書.pdf",
+        ".a",
+        "...",
+        "-rf",
+        " ",
+        "a\u00a0",
+        "a\u0308",
+        "ü" * 256,
+    ],
+)
+def test_any_path_below_a_folder_names_an_artifact(text: str) -> None:
+    assert values.check_artifact_name(text) == text
+
+
+@for_each_row(
+    "text",
+    [
+        *("", ".", "..", "/etc/passwd", "../x", "a/../b", "a/./b", "a//b", "a/", "a\\b"),
+        *("a\x00", "a\n", "a\x1f", "a\x7f", "a\x9f", "ü" * 256 + "x"),
+    ],
+)
+def test_no_artifact_leaves_its_folder_has_a_control_or_exceeds_512_bytes(text: str) -> None:
+    with refuses(FormatError, "expected a relative path"):
+        values.check_artifact_name(text)

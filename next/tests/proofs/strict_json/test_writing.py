@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What is written is canonical (RFC 8785) and can be read back."""
+
+from typing import cast
+
+import pytest
+import rfc8785
+from hypothesis import given
+from hypothesis import strategies as st
+
+from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue, read_json, write_json
+from tests.stage.table import for_each_row
+
+texts = st.text(st.characters(exclude_categories=["Cs"]), max_size=12)
+values: st.SearchStrategy[JsonValue] = st.recursive(
+    st.none() | st.booleans() | st.integers(-MAX_INTEGER, MAX_INTEGER) | texts,
+    lambda inner: st.lists(inner, max_size=4) | st.dictionaries(texts, inner, max_size=4),
+    max_leaves=20,
+)
+
+
+@pytest.mark.slow
+@given(values)
+def test_the_bytes_are_those_of_the_independent_canonical_writer(value: JsonValue) -> None:
+    assert write_json(value) == rfc8785.dumps(value)
+    assert read_json(rfc8785.dumps(value)) == value
+
+
+def test_control_characters_are_written_in_the_short_way_where_there_is_one() -> None:
+    assert (
+        write_json('\x00\x08\t\n\x0b\x0c\r\x1f"\\/\x7f')
+        == b'"\\u0000\\b\\t\\n\\u000b\\f\\r\\u001f\\"\\\\/\x7f"'
+    )
+
+
+@pytest.mark.slow
+@given(
+    st.recursive(
+        st.sampled_from(["a", "\ue000", "\uffee", "\U0001f600", "\U0010ffff"]),
+        lambda inner: (
+            st.lists(inner, max_size=3)
+            | st.dictionaries(st.text("a\ue000\uffee\U0001f600\U0010ffff", max_size=3), inner, max_size=5)
+        ),
+    )
+)
+def test_the_bytes_are_canonical_where_code_points_and_utf_16_sort_otherwise(value: JsonValue) -> None:
+    assert write_json(value) == rfc8785.dumps(value)
+
+
+def test_keys_sort_by_utf_16_and_not_by_code_point() -> None:
+    assert write_json({"\uff21": 1, "\U0001f600": 2, "a": 3}) == '{"a":3,"\U0001f600":2,"\uff21":1}'.encode()
+
+
+CANNOT_BE_WRITTEN: list[tuple[str, object]] = [
+    ("a fraction", 1.5),
+    ("a whole number that is a float", {"a": 1.0}),
+    ("NaN", float("nan")),
+    ("an integer past 2^53", [MAX_INTEGER + 1]),
+    ("a lone surrogate", "\ud800"),
+    ("bytes", b"abc"),
+    ("a number as key", {1: "a"}),
+    ("None as key", {None: "a"}),
+    ("a tuple, which would come back as a list", (1, 2)),
+    ("a number as key beside a text of two units", {1: "\U0001f600"}),
+    ("numbers as keys that cannot be sorted with texts", {1: "a", "b": 2}),
+]
+
+
+@for_each_row("value", [row[1] for row in CANNOT_BE_WRITTEN], ids=[row[0] for row in CANNOT_BE_WRITTEN])
+def test_a_value_that_could_not_be_read_back_is_a_mistake_of_the_caller(value: object) -> None:
+    with pytest.raises(ValueError, match="cannot carry"):
+        write_json(cast("JsonValue", value))
+
+
+def test_nesting_too_deep_for_any_reader_is_a_mistake_of_the_caller() -> None:
+    value: JsonValue = []
+    for _ in range(32):
+        value = [value]
+    with pytest.raises(ValueError, match="more than 32 levels"):
+        write_json(value)
+    for _ in range(5000):
+        value = [value]
+    with pytest.raises(ValueError, match="cannot"):
+        write_json(value)
