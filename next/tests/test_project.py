@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What holds for the project as a whole, and no linter knows."""
+
+import ast
+import re
+import subprocess
+import sys
+import zipfile
+from collections.abc import Iterator
+from functools import cache
+from importlib.util import find_spec
+from pathlib import Path
+from urllib.parse import unquote
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[1]
+LICENCE = "SPDX-License-Identifier: Apache-2.0"
+FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
+
+
+@cache
+def files() -> tuple[Path, ...]:
+    """Return the project's files, also those that are not committed yet."""
+    listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
+    names = subprocess.run(listing, cwd=ROOT, check=True, capture_output=True, text=True).stdout
+    return tuple(ROOT / name for name in names.split("\0") if (ROOT / name).is_file())
+
+
+def files_ending(*suffixes: str) -> list[Path]:
+    found = [path for path in files() if path.suffix in suffixes]
+    assert found
+    return found
+
+
+def imported_packages(path: Path) -> Iterator[str]:
+    for node in ast.walk(ast.parse(path.read_bytes())):
+        if isinstance(node, ast.Import):
+            yield from (each.name.partition(".")[0] for each in node.names)
+        elif isinstance(node, ast.ImportFrom) and node.module:
+            yield node.module.partition(".")[0]
+
+
+def is_installed_or_ours(place: str) -> bool:
+    return any(Path(place).resolve().is_relative_to(each) for each in (ROOT, Path(sys.prefix).resolve()))
+
+
+@pytest.mark.slow
+def test_every_package_that_is_imported_is_installed_or_lies_in_this_project() -> None:
+    """The former product has packages of the same names, and its tests would pass for ours."""
+    names = {name for path in files_ending(".py") for name in imported_packages(path)}
+    assert {"quorumseal", "tests"} <= names
+    for name in sorted(names - sys.stdlib_module_names):
+        spec = find_spec(name)
+        assert spec is not None, name
+        assert all(map(is_installed_or_ours, spec.submodule_search_locations or [str(spec.origin)])), spec
+
+
+def test_every_loaded_module_of_ours_lies_in_this_project() -> None:
+    loaded = [module for name, module in sys.modules.items() if re.match(r"(quorumseal|tests)(\.|$)", name)]
+    places = [Path(place).resolve() for module in loaded if (place := getattr(module, "__file__", None))]
+    assert places
+    assert [place for place in places if not place.is_relative_to(ROOT)] == []
+
+
+def test_a_program_that_starts_elsewhere_imports_this_project(tmp_path: Path) -> None:
+    program = [sys.executable, "-c", "import quorumseal; print(quorumseal.__file__)"]
+    place = subprocess.run(program, cwd=tmp_path, check=True, capture_output=True, text=True).stdout
+    assert Path(place.strip()).resolve() == ROOT / "quorumseal" / "__init__.py"
+
+
+def test_every_source_file_names_its_licence_at_its_top() -> None:
+    sources = {path: path.read_text() for path in files_ending(".py", ".go")}
+    tops = {path: re.sub(r"\A#!.*\n", "", text) for path, text in sources.items() if text}
+    assert [path for path, top in tops.items() if not re.match(f"(#|//) {LICENCE}\n", top)] == []
+
+
+@pytest.mark.parametrize("name", ["development.txt", "verifier.txt"])
+def test_requirements_are_pinned_with_hashes_and_name_no_registry(name: str) -> None:
+    text = (ROOT / "requirements" / name).read_text()
+    assert not re.search(r"https?:|--index|--extra-index|--find-links|--trusted-host", text)
+    pins = [block for block in re.split(r"\n(?=\S)", text) if not block.startswith("#")]
+    assert len(pins) >= 2
+    for pin in pins:
+        assert re.match(r"[a-z0-9-]+==[0-9]", pin)
+        assert re.search(r"--hash=sha256:[0-9a-f]{64}", pin)
+
+
+def relative_links(document: Path) -> list[str]:
+    prose = re.sub(r"`[^`\n]*`", "", FENCED.sub("", document.read_text()))
+    links = re.findall(r"\]\(([^)\s]+)", prose) + re.findall(r"^\[[^\]^]+\]: +(\S+)", prose, re.MULTILINE)
+    return [unquote(link) for link in links if not re.match(r"[a-z]+:", link)]
+
+
+def anchors(document: Path) -> set[str]:
+    """Return the anchors of its headings, as GitHub makes them."""
+    headings = re.findall(r"^#+ +(.*)", FENCED.sub("", document.read_text()), re.MULTILINE)
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
+def leads_somewhere(document: Path, link: str) -> bool:
+    path, _, anchor = link.partition("#")
+    target = (document.parent / path).resolve() if path else document
+    if not target.is_relative_to(ROOT) or not target.exists():
+        return False
+    return not anchor or target.suffix != ".md" or anchor in anchors(target)
+
+
+def test_every_relative_link_leads_to_a_file_and_heading_of_this_project() -> None:
+    links = [(document, link) for document in files_ending(".md") for link in relative_links(document)]
+    assert links
+    assert [each for each in links if not leads_somewhere(*each)] == []
+
+
+@pytest.mark.slow
+def test_the_wheel_holds_all_of_our_package_and_nothing_else(tmp_path: Path) -> None:
+    build = [sys.executable, "-m", "hatchling", "build", "--target", "wheel", "--directory", str(tmp_path)]
+    subprocess.run(build, cwd=ROOT, check=True, capture_output=True)
+    (built,) = tmp_path.glob("quorumseal-*.whl")
+    with zipfile.ZipFile(built) as wheel:
+        packed = {name for name in wheel.namelist() if not re.match(r"quorumseal-[^/]*\.dist-info/", name)}
+    package = [path for path in files() if path.is_relative_to(ROOT / "quorumseal")]
+    assert packed == {path.relative_to(ROOT).as_posix() for path in package}
