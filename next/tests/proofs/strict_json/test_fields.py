@@ -175,3 +175,11 @@ def test_asking_whether_a_field_is_there_does_not_make_it_known() -> None:
     assert fields.names() == ("note",)
     with refuses(FormatError, r"document\.note"):
         fields.require_all_read()
+
+
+def test_a_constant_is_read_only_as_itself() -> None:
+    fields = Fields({"type": "file"})
+    fields.require_constant("type", "file")
+    fields.require_all_read()
+    with refuses(FormatError, r"document\.type: expected 'image', got 'file'"):
+        fields.require_constant("type", "image")
