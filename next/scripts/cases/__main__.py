@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Write all cases and logs into the folder that is named."""
+
+import json
+import re
+import sys
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Final
+
+from quorumseal.kernel.policy import Action
+from quorumseal.value import instant_text
+from scripts.cases import ceremonies, proofs, quorums, roots, statuses, verdicts
+from scripts.cases.scene import ACCEPTED, USAGE, Scene, Table
+
+CASES: Final = (ceremonies, proofs, quorums, roots, statuses, verdicts)
+REFUSED: Final = 3
+EXIT_CODES: Final = {
+    ACCEPTED: 0,
+    USAGE: 2,
+    **dict.fromkeys(("release.revoked", "release.revoked_key", "release.held", "release.lapsed"), 4),
+    "release.provisional": 6,
+    **dict.fromkeys(("status.missing", "status.stale", "clock.behind"), 7),
+}
+
+
+def write_all(folder: Path) -> None:
+    for rule, says, code, scene in _rows(*(each.CASES for each in CASES)):
+        case = _describe(rule, says, _case(code, scene))
+        _write(folder / "cases" / _name(rule, says), {**scene.files, "case.json": case})
+
+
+def _rows(*tables: Table) -> Iterator[tuple[str, str, str, Scene]]:
+    for table in tables:
+        for (rule, code), scenes in table.items():
+            yield from ((rule, says, code, scene) for says, scene in scenes.items())
+
+
+def _case(code: str, scene: Scene) -> dict[str, object]:
+    answer: dict[str, object] = {} if code == USAGE else {"verified": False, "code": code}
+    if code == ACCEPTED:
+        answer = {
+            "verified": True,
+            "product": scene.released.product,
+            "version": scene.released.version,
+            "provisional": scene.released.action is Action.BREAK_GLASS,
+        }
+    return {
+        "words": ["verify", *scene.words],
+        "at": scene.time or instant_text(scene.now),
+        "exit": EXIT_CODES.get(code, REFUSED),
+        "answer": answer,
+    }
+
+
+def _describe(rule: str, says: str, fields: Mapping[str, object]) -> bytes:
+    return json.dumps({"rule": rule, "says": f"{says}.", **fields}, indent=2).encode() + b"\n"
+
+
+def _name(rule: str, says: str) -> str:
+    words = re.findall(r"[a-z0-9]+", says.lower().replace("'", ""))
+    return "-".join((rule, *(word for word in words if word not in ("a", "an", "the"))))
+
+
+def _write(folder: Path, files: Mapping[str, bytes]) -> None:
+    folder.mkdir(parents=True)  # fails if two sentences give one name
+    for name, data in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_bytes(data)
+
+
+write_all(Path(sys.argv[1]))

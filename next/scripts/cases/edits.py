@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Changes to the bytes of a document."""
+
+import json
+from collections.abc import Callable
+from typing import Any, Final, TypeAlias
+
+from quorumseal.proofs.strict_json.document import canonical_json
+
+Edit: TypeAlias = Callable[[bytes], bytes]
+
+_ABSENT: Final = object()
+
+
+def unchanged(data: bytes) -> bytes:
+    return data
+
+
+def alter(path: str, change: Callable[[Any], object]) -> Edit:
+    """Change the value at a path such as ``entries.0.at``, and keep the spelling canonical."""
+
+    def edit(data: bytes) -> bytes:
+        holder = document = json.loads(data)
+        *steps, last = (int(step) if step.lstrip("-").isdigit() else step for step in path.split("."))
+        for step in steps:
+            holder = holder[step]
+        holder[last] = change(holder.get(last) if isinstance(holder, dict) else holder[last])
+        if holder[last] is _ABSENT:
+            del holder[last]
+        return _changed(data, canonical_json(document))
+
+    return edit
+
+
+def put(path: str, value: object) -> Edit:
+    return alter(path, lambda _: value)
+
+
+def drop(path: str) -> Edit:
+    return put(path, _ABSENT)
+
+
+def swap(old: bytes, new: bytes) -> Edit:
+    """Replace the first of these bytes."""
+    return lambda data: _changed(data, data.replace(old, new, 1))
+
+
+def flip_last_bit(data: bytes) -> bytes:
+    return data[:-1] + bytes([data[-1] ^ 1])
+
+
+def _changed(before: bytes, after: bytes) -> bytes:
+    if before == after:
+        raise ValueError("this edit changes nothing, so its case would show nothing")
+    return after

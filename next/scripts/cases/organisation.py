@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The organisation of the cases.  It is as small as can be, since every bundle holds all of it."""
+
+from typing import Any, Final
+
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.roots import SignedPolicy
+from quorumseal.kernel.signers import Signer
+from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.value import replace
+from scripts.cases.edits import Edit, unchanged
+from tests.stage.documents import DAY, START, Governance, log, names, need, rule, signer
+from tests.stage.keys import secret
+
+YEAR: Final = 365 * DAY
+ELSEWHERE: Final = digest_of(b"something else")
+GOVERNORS: Final = "alice bob"
+ROLES: Final = "engineering security"
+ASKERS: Final = "engineering managers"
+PAIR: Final = (need("engineering"), need("security"))
+RELEASE: Final = rule(
+    "release",
+    (need("engineering"), need("security", 1, "scan")),
+    ASKERS,
+    veto=names("security"),
+    waivable=names("scan"),
+)
+REVOKE: Final = rule("revoke", PAIR, ASKERS)
+BREAK_GLASS: Final = rule("break-glass", PAIR, ASKERS, veto=names("engineering"))
+HOLD: Final = rule("hold", PAIR, ASKERS)
+
+
+def root_of(*signers: Signer | str, threshold: int = 2) -> Root:
+    """A label stands for a person with that key, in the role ``root``."""
+    listed = tuple(signer(each, "root") if isinstance(each, str) else each for each in signers)
+    return Root(organisation="acme", quorum=(need("root", threshold),), signers=listed)
+
+
+ROOT: Final = root_of("alice", "bob", "carol")
+NEWCOMERS: Final = root_of("dan", "erin")
+POLICY: Final = Policy(
+    root=FIRST_HEAD,
+    history=(),
+    seen=FIRST_HEAD,
+    expires=START + YEAR,
+    signers=(
+        signer("alice", "engineering"),
+        signer("bob", "engineering"),
+        signer("carol", "security"),
+        signer("rita", "managers"),
+    ),
+    rules=(RELEASE,),
+    log=log("alice carol"),
+    revoked_keys=(),
+    release_keys=(),
+)
+FIRST: Final = Governance.found(ROOT, POLICY, GOVERNORS)
+
+
+def founded(*signers: Signer, root: Root = ROOT, by: str = GOVERNORS, **changes: Any) -> Governance:
+    """Return another first policy; these signers are added, or replace those of their names."""
+    return Governance.found(root, replace(POLICY, **{"signers": FIRST.signers_with(*signers), **changes}), by)
+
+
+def signed(payload: bytes, labels: str) -> Envelope:
+    return join_envelopes(sign_payload(payload, secret(each)) for each in labels.split())
+
+
+def rewritten(*, root: Edit = unchanged, policy: Edit = unchanged, of: Governance = FIRST) -> Governance:
+    """Return a first policy whose payloads were changed before the governors signed them."""
+    root_payload = root(of.signed.roots[0].payload)
+    root_digest = digest_of(root_payload)
+    payload = policy(of.signed.policy.payload.replace(of.root.digest.encode(), root_digest.encode()))
+    return Governance(
+        root=replace(of.root, digest=root_digest),
+        policy=replace(of.policy, digest=digest_of(payload)),
+        signed=SignedPolicy(roots=(signed(root_payload, GOVERNORS),), policy=signed(payload, GOVERNORS)),
+    )
+
+
+def with_roots(governance: Governance, *roots: Envelope) -> Governance:
+    return replace(governance, signed=replace(governance.signed, roots=roots))

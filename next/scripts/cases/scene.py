@@ -1,0 +1,202 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What happened in a log, and what a consumer then has.  Each step returns a new scene.
+
+Nobody here judges anything: the log takes every entry, and witnesses cosign whatever they are shown.
+"""
+
+import json
+from collections.abc import Mapping, Sequence
+from datetime import datetime, timedelta
+from typing import Any, Final, Self, TypeAlias
+
+from quorumseal.kernel.documents import write_file, write_payload
+from quorumseal.kernel.entries import Entry, Outcome, Revocation, heads_of
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.encodings import decode_base64
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.value import Value, replace
+from scripts.cases.edits import Edit, alter, unchanged
+from scripts.cases.organisation import (
+    BREAK_GLASS,
+    FIRST,
+    GOVERNORS,
+    HOLD,
+    RELEASE,
+    REVOKE,
+    ROLES,
+    founded,
+    signed,
+)
+from tests.stage.documents import ARTIFACT, DAY, GOOD, MINUTE, START, Governance, approval, rejection, request
+from tests.stage.keys import key
+from tests.stage.log import WrittenLog
+
+ACCEPTED, USAGE = "accepted", "usage"
+BUNDLE, STATUS, TRUST, KEPT_STATUS = "bundle.json", "status.json", "trust.json", "trust.status.json"
+SKEW, WEEK, TICK, SECOND = 5 * MINUTE, 7 * DAY, timedelta(milliseconds=1), timedelta(seconds=1)
+
+
+class Scene(Value, eq=False):
+    """The time moves only by ``wait``, so a boundary can be read from the steps."""
+
+    log: WrittenLog
+    pinned: str
+    asked: Request
+    """The last request, which the next steps are about."""
+    released: Request
+    """The request in the consumer's bundle."""
+    files: Mapping[str, bytes]
+    words: tuple[str, ...] = (ARTIFACT, "--trust", TRUST, "--bundle", BUNDLE)
+    now: datetime = START
+    time: str = ""
+    """For ``--at``, where its spelling matters."""
+    outcomes: tuple[Outcome, ...] = ()
+    earlier: tuple[Entry, ...] = ()
+    """The entries of earlier logs."""
+
+    @property
+    def head(self) -> str:
+        return heads_of(self.outcomes)[-1]
+
+    def wait(self, time: timedelta) -> Self:
+        return replace(self, now=self.now + time)
+
+    # Ceremonies.
+
+    def ask(self, by: str = "rita", action: str = "release", edit: Edit = unchanged, **changes: Any) -> Self:
+        draft = replace(request(by, self.log.governance.policy, self.now, action), **changes)
+        payload = edit(write_payload(draft))
+        return replace(self, asked=replace(draft, digest=digest_of(payload))).add(signed(payload, by))
+
+    def approve(self, labels: str, roles: str = ROLES, checks: str = "scan", edit: Edit = unchanged) -> Self:
+        scene = self
+        for by in labels.split():
+            scene = scene.add(signed(edit(approval(by, self.asked, self.now, roles, checks).payload), by))
+        return scene
+
+    def reject(self, by: str, roles: str = ROLES, edit: Edit = unchanged) -> Self:
+        return self.add(signed(edit(rejection(by, self.asked, self.now, roles).payload), by))
+
+    def add(self, statement: Envelope) -> Self:
+        return self.write("statement", body=statement.to_json())
+
+    def write(self, kind: str, **changes: Any) -> Self:
+        """Write an entry; a statement, commit or abort continues the last request's ceremony."""
+        ceremony = self.asked.digest if kind in ("statement", "commit", "abort") else None
+        log = self.log.fork()
+        entry = log.append(replace(self.log.fork().write(kind, self.now, ceremony), **changes))
+        if ceremony:  # whichever the entry names
+            log.ceremonies[ceremony] = (*self.log.ceremonies.get(ceremony, ()), entry)
+        return replace(self, log=log)
+
+    def commit(self, witnesses: str = "alice", **changes: Any) -> Self:
+        """The consumer gets the bundle, unless it revokes or holds."""
+        scene, asked = self.write("commit", **changes), self.asked
+        revocation = Revocation(
+            product=asked.product,
+            version=asked.version,
+            artifacts=frozenset(each.digest.sha256 for each in asked.artifacts),
+            until=asked.signed_at + 3 * DAY if asked.action == "hold" else None,
+        )
+        revokes = asked.action in ("revoke", "hold")
+        outcome = Outcome(commit=scene.log.entries[-1].digest, revocation=revocation if revokes else None)
+        scene = replace(scene, outcomes=(*self.outcomes, outcome))
+        return scene if revokes else scene.cosign(witnesses)
+
+    def cosign(self, witnesses: str) -> Self:
+        """The consumer gets the bundle of the last request, with these cosignatures, too."""
+        log = self.log.fork()
+        log.cosign(witnesses, self.now)
+        return replace(self, log=log, released=self.asked).having({BUNDLE: log.bundle(self.asked)})
+
+    def release(
+        self, labels: str = "alice carol", by: str = "rita", action: str = "release", **changes: Any
+    ) -> Self:
+        return self.ask(by, action, **changes).approve(labels).commit()
+
+    # Policies and statuses.
+
+    def adopt(self, governance: Governance, inherited: Sequence[Outcome] = ()) -> Self:
+        by = "log/2" if governance.policy.log.key == key("log/2") else "log"
+        if governance.policy.log.origin == self.log.checkpoint.origin:
+            log = self.log.fork()
+            log.by = by
+            log.adopt(governance, self.now, inherited)
+            return replace(self, log=log)
+        log = WrittenLog(governance, self.now, by=by, inherited=inherited)
+        return replace(self, log=log, outcomes=tuple(inherited), earlier=(*self.earlier, *self.log.entries))
+
+    def change(self, by: str = GOVERNORS, **changes: Any) -> Self:
+        """Adopt the next policy, which has seen all outcomes."""
+        return self.adopt(self.log.governance.next(by, **{"seen": self.head, **changes}))
+
+    def listing(self, *outcomes: Outcome) -> Self:
+        """From here on, the coordinator claims these."""
+        return replace(self, outcomes=outcomes)
+
+    def status(self, witnesses: str = "alice", **changes: Any) -> Self:
+        """The consumer gets a status file of now, and names it."""
+        scene = self.write(changes.pop("kind", "status"), **{"body": {"head": self.head}, **changes})
+        scene.log.cosign(witnesses, self.now)
+        data = scene.log.status_file(scene.log.entries[-1], self.outcomes, self.now)
+        return scene.having_status(data)
+
+    def sign_status(self, edit: Edit, by: str = "log") -> Self:
+        """Change what the status says, and sign it again."""
+
+        def sign(envelope: Mapping[str, str]) -> object:
+            return signed(edit(decode_base64(envelope["payload"])), by).to_json()
+
+        return self.edit(STATUS, alter("status", sign))
+
+    def with_recent(self, other: "Scene") -> Self:
+        """Put the last ceremony of another scene into the status."""
+        entries = [each.to_json() for each in other.log.ceremonies[other.asked.digest]]
+        return self.sign_status(alter("predicate.recent", lambda known: [*known, {"entries": entries}]))
+
+    # The consumer.
+
+    def having(self, files: Mapping[str, bytes], *, without: str = "") -> Self:
+        kept = {name: data for name, data in self.files.items() if name not in without.split()}
+        return replace(self, files={**kept, **files})
+
+    def having_status(self, data: bytes) -> Self:
+        named = self if "--status" in self.words else self.option("--status", STATUS)
+        return named.having({STATUS: data})
+
+    def status_of(self, other: "Scene") -> Self:
+        return self.having_status(other.files[STATUS])
+
+    def edit(self, name: str, edit: Edit) -> Self:
+        return self.having({name: edit(self.files[name])})
+
+    def trusting(self, **fields: object) -> Self:
+        return self.edit(TRUST, lambda data: json.dumps({**json.loads(data), **fields}, indent=2).encode())
+
+    def option(self, *words: str) -> Self:
+        return self.typing(*self.words, *words)
+
+    def typing(self, *words: str) -> Self:
+        return replace(self, words=words)
+
+
+Table: TypeAlias = Mapping[tuple[str, str], Mapping[str, Scene]]
+"""By rule and verdict, then by sentence.  A verdict is a refusal's code, ``ACCEPTED`` or ``USAGE``."""
+
+
+def under(governance: Governance) -> Scene:
+    """Begin a log.  The consumer has the file of widget 1.0, and pins the oldest root."""
+    pinned = digest_of(governance.signed.roots[0].payload)
+    usual = request("rita", governance.policy, START)
+    files = {ARTIFACT: GOOD, TRUST: write_file(governance.trust(root=pinned))}
+    return Scene(log=WrittenLog(governance, START), pinned=pinned, asked=usual, released=usual, files=files)
+
+
+BEGUN: Final = under(FIRST)
+ASKED: Final = BEGUN.ask()
+APPROVED: Final = ASKED.approve("alice carol")
+RELEASED: Final = APPROVED.commit()
+EVERY_RULE: Final = (RELEASE, REVOKE, BREAK_GLASS, HOLD)
+PREPARED: Final = under(founded(rules=EVERY_RULE))
+"""With a rule for every action."""
