@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A commit ends a ceremony for which all of C holds, and adds its outcome."""
+
+from datetime import timedelta
+from typing import Any, Final
+
+from quorumseal.kernel.commit import read_commit
+from quorumseal.kernel.entries import EntryType, Outcome, Revocation
+from quorumseal.value import replace
+from tests.kernel.answers import FOREIGN, OK, SKEW, TICK, answer
+from tests.kernel.ceremonies import entries_of, entry_after
+from tests.stage.acme import FIRST
+from tests.stage.documents import DAY, START, rejection, request, subject
+from tests.stage.table import for_each_row
+
+POLICY: Final = FIRST.policy
+ENTRIES: Final = entries_of()
+ARTIFACTS: Final = subject("a", b"1"), subject("b", b"2")
+REVOKED: Final = Revocation(
+    product="gadget", version="2", artifacts=frozenset(each.digest.sha256 for each in ARTIFACTS)
+)
+
+
+@for_each_row(
+    "action, revocation",
+    [
+        ("release", None),
+        ("break-glass", None),
+        ("revoke", REVOKED),
+        ("hold", replace(REVOKED, until=START + 3 * DAY)),
+    ],
+)
+def test_the_outcome_names_the_commit_and_what_it_revokes(action: str, revocation: Revocation | None) -> None:
+    entries = entries_of(action=action, product="gadget", version="2", artifacts=ARTIFACTS)
+    assert read_commit(POLICY, entries).outcome == Outcome(commit=entries[-1].digest, revocation=revocation)
+
+
+@for_each_row(
+    "changes",
+    [{"type": EntryType.ABORT}, {"policy": FOREIGN}, {"ceremony": FOREIGN}, {"previous": ENTRIES[-3].digest}],
+)
+def test_the_last_entry_is_a_commit_in_its_place(changes: dict[str, Any]) -> None:
+    assert answer(read_commit, POLICY, (*ENTRIES[:-1], replace(ENTRIES[-1], **changes))) == "ceremony.chain"
+
+
+@for_each_row("order", ["01235", "01345", "021345", "0123455"])
+def test_no_entry_is_left_out_moved_or_repeated(order: str) -> None:
+    assert answer(read_commit, POLICY, [ENTRIES[int(each)] for each in order]) == "ceremony.chain"
+
+
+@for_each_row("ahead, expected", [(-DAY, OK), (SKEW, OK), (SKEW + TICK, "statement.time")])
+def test_no_request_is_dated_more_than_five_minutes_after_the_commit(ahead: timedelta, expected: str) -> None:
+    assert answer(read_commit, POLICY, entries_of(signed_at=START + ahead)) == expected
+
+
+def test_no_rule_reads_the_date_of_a_decision() -> None:
+    said = rejection("erin", request("rita", POLICY, START), START + DAY, "")
+    last = entry_after(ENTRIES[-2], "statement", said)
+    assert answer(read_commit, POLICY, (*ENTRIES[:-1], last, entry_after(last, "commit"))) == OK
+
+
+def test_a_commit_does_not_stand_in_for_a_quorum() -> None:
+    assert answer(read_commit, POLICY, entries_of("")) == "quorum.short"

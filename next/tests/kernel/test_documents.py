@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sections 2 and 5: each document has its type, its fields, and one spelling; and rule D."""
+
+import hashlib
+import json
+from typing import Any, Final
+
+from quorumseal.kernel.documents import (
+    Document,
+    Predicate,
+    read_file,
+    read_payload,
+    read_payload_about,
+    write_file,
+    write_payload,
+)
+from quorumseal.kernel.entries import Outcome
+from quorumseal.kernel.statements import Approval, Rejection
+from quorumseal.kernel.status import Status, StatusFile
+from quorumseal.kernel.trust import Trust
+from quorumseal.kernel.verifier import Bundle
+from quorumseal.kernel.witnesses import Proof
+from quorumseal.value import replace
+from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer
+from tests.kernel.ceremonies import entries_of
+from tests.stage.acme import FIRST
+from tests.stage.documents import START, names, request, subject
+from tests.stage.table import for_each_row
+
+ENTRIES: Final = entries_of("alice")
+PROOFS: Final = (Proof(index=1, inclusion=(bytes(32),), checkpoint=b"a note\n"),)
+NO: Final = Rejection(signer="bob", signed_at=START, request=FOREIGN, roles=names("b a"))
+YES: Final = Approval(signer="bob", signed_at=START, request=FOREIGN, roles=names("a"), checks=names("c"))
+STATUS: Final = Status(
+    signed_at=START, outcomes=(Outcome(commit=FOREIGN),), entry=ENTRIES[0], proofs=PROOFS, recent=()
+)
+NOTHING: Final = {"digest": {"sha256": "0" * 64}, "name": "nothing"}
+
+
+def spell(value: object) -> bytes:
+    return json.dumps(value, sort_keys=True, separators=(",", ":")).encode()
+
+
+@for_each_row(
+    "name, draft, fields",
+    [
+        ("root", FIRST.root, "organisation signers quorum"),
+        ("root", replace(FIRST.root, previous=FOREIGN), "organisation previous signers quorum"),
+        ("policy", FIRST.policy, "root history seen expires signers rules log revoked_keys release_keys"),
+        (
+            "request",
+            request("ci", FIRST.policy, START, on_behalf_of="rita", lifts=names(FOREIGN)),
+            "signer signed_at policy action product version artifacts expires waivers lifts on_behalf_of",
+        ),
+        ("approval", YES, "signer signed_at request roles checks"),
+        ("rejection", NO, "signer signed_at request roles"),
+        ("rejection", replace(NO, notes={"any": [1, None]}), "signer signed_at request roles notes"),
+        ("status", STATUS, "signed_at outcomes entry proofs recent"),
+    ],
+)
+def test_a_signed_document_is_read_as_written_and_named_by_its_payload(
+    name: str, draft: Predicate, fields: str
+) -> None:
+    payload = write_payload(draft)
+    written = json.loads(payload)
+    assert written.pop("predicate").keys() == names(fields)
+    assert written == {
+        "_type": "https://in-toto.io/Statement/v1",
+        "predicateType": f"https://quorumseal.dev/{name}/v1",
+        "subject": [NOTHING],
+    }
+    digest = "sha256:" + hashlib.sha256(payload).hexdigest()
+    assert read_payload(payload, type(draft)) == replace(draft, digest=digest)
+
+
+def test_a_draft_has_no_digest() -> None:
+    assert not NO.digest
+
+
+@for_each_row(
+    "name, file, fields",
+    [
+        (
+            "bundle",
+            Bundle(signed=FIRST.signed, entries=ENTRIES, proofs=PROOFS),
+            "roots policy entries proofs",
+        ),
+        ("status-file", StatusFile(signed=FIRST.signed, status=FIRST.signed.policy), "roots policy status"),
+        (
+            "trust",
+            FIRST.trust(),
+            "organisation root status_required max_signed_age_seconds max_witnessed_age_seconds",
+        ),
+    ],
+)
+def test_a_file_is_read_as_written(name: str, file: Document, fields: str) -> None:
+    written = json.loads(write_file(file))
+    assert written.pop("_type") == f"https://quorumseal.dev/{name}/v1"
+    assert written.keys() == names(fields)
+    assert read_file(write_file(file), type(file)) == file
+
+
+FILE: Final = json.loads(write_file(FIRST.trust()))
+PAYLOAD: Final = json.loads(write_payload(NO))
+
+
+@for_each_row(
+    "case, data, expected",
+    [
+        ("canonical", spell(FILE), OK),
+        ("a line end", spell(FILE) + b"\n", MALFORMED),
+        (
+            "another order",
+            json.dumps(dict(reversed(FILE.items())), separators=(",", ":")).encode(),
+            MALFORMED,
+        ),
+        ("an unknown field", spell({**FILE, "zone": 1}), MALFORMED),
+        ("null for absent", spell({**FILE, "status_url": None}), MALFORMED),
+        ("no JSON", b"{", MALFORMED),
+        ("no object", b"[]", "format.unknown"),
+        ("no type", b"{}", "format.unknown"),
+        ("another type", spell({**FILE, "_type": Bundle.TYPE}), "format.unknown"),
+        ("the type comes before the spelling", b'{ "_type": "other" }', "format.unknown"),
+    ],
+)
+def test_a_file_has_one_spelling(case: str, data: bytes, expected: str) -> None:
+    assert answer(read_file, data, Trust) == expected, case
+
+
+@for_each_row(
+    "case, changes, end, expected",
+    [
+        ("canonical", {}, b"", OK),
+        ("a line end", {}, b"\n", MALFORMED),
+        ("an unknown field", {"zone": 1}, b"", MALFORMED),
+        ("one in the predicate", {"predicate": {**PAYLOAD["predicate"], "checks": []}}, b"", MALFORMED),
+        ("another predicate", {"predicateType": Approval.TYPE}, b"", "format.unknown"),
+        ("another statement", {"_type": "https://in-toto.io/Statement/v0.1"}, b"", "format.unknown"),
+        ("the type comes before the spelling", {"_type": 1}, b"\n", "format.unknown"),
+        ("no subject", {"subject": []}, b"", "statement.subjects"),
+        ("nothing, twice", {"subject": [NOTHING, NOTHING]}, b"", "statement.subjects"),
+        ("an artifact", {"subject": [subject().to_json()]}, b"", "statement.subjects"),
+    ],
+)
+def test_a_payload_has_one_spelling(case: str, changes: dict[str, Any], end: bytes, expected: str) -> None:
+    assert answer(read_payload, spell({**PAYLOAD, **changes}) + end, Rejection) == expected, case
+
+
+@for_each_row("said, expected", [("a b", OK), ("b a", "statement.subjects"), ("a", "statement.subjects")])
+def test_subjects_are_the_artifacts_in_their_order(said: str, expected: str) -> None:
+    payload = write_payload(YES, [subject(name) for name in said.split()])
+    assert answer(read_payload_about, payload, {Approval: [subject("a"), subject("b")]}) == expected
+
+
+@for_each_row("size, expected", [(8_388_608, "format.unknown"), (8_388_609, MALFORMED)])
+def test_only_eight_mebibytes_are_read_as_far_as_their_type(size: int, expected: str) -> None:
+    data = b"{}".ljust(size)
+    assert answer(read_file, data, Trust) == answer(read_payload, data, Rejection) == expected

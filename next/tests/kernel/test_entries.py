@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The bytes of entries and the heads of outcomes, spelt out by hand."""
+
+import hashlib
+from typing import Final
+
+from quorumseal.kernel.entries import Entry, EntryType, Outcome, Revocation, heads_of, read_body, read_entry
+from quorumseal.kernel.status import RecentCeremony
+from quorumseal.value import replace
+from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer, reread
+from tests.stage.documents import START
+from tests.stage.table import for_each_row
+
+NOTE: Final = Entry(type=EntryType.NOTE, at=START, policy=FOREIGN)
+WRITTEN: Final = f'{{"at":"2027-01-04T09:00:00.000Z","policy":"{FOREIGN}","type":"note"}}'
+
+
+def digest(text: str) -> str:
+    return "sha256:" + hashlib.sha256(text.encode()).hexdigest()
+
+
+@for_each_row("kind", ["statement", "commit", "abort", "policy", "status", "note"])
+def test_an_entry_is_its_canonical_bytes(kind: str) -> None:
+    text, entry = WRITTEN.replace("note", kind), replace(NOTE, type=EntryType(kind))
+    assert (entry.data, entry.digest) == (text.encode(), digest(text))
+    assert read_entry(text.encode()) == entry
+
+
+@for_each_row(
+    "old, new",
+    [("note", "veto"), ("}", "}\n"), ("}", ',"zone":1}'), (".000Z", "Z"), (',"p', ',"body":[],"p')],
+)
+def test_an_entry_in_another_spelling_is_refused(old: str, new: str) -> None:
+    assert answer(read_entry, WRITTEN.replace(old, new).encode()) == MALFORMED
+
+
+def test_a_body_is_read_whole() -> None:
+    assert read_body(replace(NOTE, body={"commit": FOREIGN}), Outcome) == Outcome(commit=FOREIGN)
+    assert answer(read_body, replace(NOTE, body={"commit": FOREIGN, "zone": 1}), Outcome) == MALFORMED
+    assert answer(read_body, NOTE, Outcome) == MALFORMED
+
+
+def test_only_a_status_entry_holds_a_head_and_nothing_beside_it() -> None:
+    status = replace(NOTE, type=EntryType.STATUS, body={"head": FOREIGN})
+    assert status.holds_head(FOREIGN)
+    assert not status.holds_head(digest(""))
+    assert not replace(status, type=EntryType.NOTE).holds_head(FOREIGN)
+    assert not replace(status, body={"head": FOREIGN, "zone": 1}).holds_head(FOREIGN)
+
+
+def test_each_head_is_the_digest_of_the_head_before_and_an_outcome() -> None:
+    held = Revocation(product="widget", version="1.0", artifacts=frozenset({bytes(32)}), until=START)
+    written = (
+        f'"artifacts":["{"0" * 64}"],"product":"widget","until":"2027-01-04T09:00:00.000Z","version":"1.0"'
+    )
+    first = digest("")
+    second = digest(f'{first}{{"commit":"{FOREIGN}"}}')
+    third = digest(f'{second}{{"commit":"{FOREIGN}","revocation":{{{written}}}}}')
+    assert heads_of([]) == (first,)
+    assert heads_of([Outcome(commit=FOREIGN), Outcome(commit=FOREIGN, revocation=held)]) == (
+        first,
+        second,
+        third,
+    )
+
+
+@for_each_row("size, expected", [(1, MALFORMED), (2, OK), (1000, OK), (1001, MALFORMED)])
+def test_a_ceremony_has_two_to_a_thousand_entries(size: int, expected: str) -> None:
+    assert answer(reread, RecentCeremony(entries=(NOTE,) * size)) == expected

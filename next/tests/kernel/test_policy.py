@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+"""P3 and P4: what a root and a policy may say."""
+
+from datetime import timedelta
+from typing import Any, Final
+
+from quorumseal.kernel.policy import Action, ReleaseKey, Rule, Witness
+from quorumseal.value import replace
+from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer, reread
+from tests.kernel.ceremonies import policy_with
+from tests.stage.acme import FIRST, ROOT, TWO
+from tests.stage.documents import DAY, log, names, need, revoked_keys, rule
+from tests.stage.keys import key
+from tests.stage.table import for_each_row
+
+INVALID, SECOND = "policy.invalid", timedelta(seconds=1)
+ONE: Final = (need("a"),)
+RELEASE: Final = rule("release", TWO, "a")
+NAMESAKES: Final = tuple(Witness(name="acme.example/w", key=key(each)) for each in ("one", "other"))
+
+
+@for_each_row(
+    "case, draft, expected",
+    [
+        ("one seat releases", rule("release", ONE, "a"), OK),
+        ("one seat revokes", rule("revoke", ONE, "a"), OK),
+        ("a role twice", rule("release", (need("a"), need("a", 2)), "a"), INVALID),
+        ("the requester alone", rule("release", ONE, "a", requester_counts=True), INVALID),
+        ("the requester and one more", rule("release", (need("a", 2),), "a", requester_counts=True), OK),
+        ("one seat holds", rule("hold", ONE, "a", requester_counts=False), INVALID),
+        ("one seat breaks glass", rule("break-glass", ONE, "a", requester_counts=False), INVALID),
+        ("a release that ends", rule("release", TWO, "a", lasts=DAY), INVALID),
+        ("a revocation that ends", rule("revoke", TWO, "a", lasts=DAY), INVALID),
+        ("an endless hold", rule("hold", TWO, "a", lasts=None), INVALID),
+        ("an endless break-glass", rule("break-glass", TWO, "a", lasts=None), INVALID),
+        ("no time", rule("hold", TWO, "a", lasts=0 * SECOND), INVALID),
+        ("a second", rule("hold", TWO, "a", lasts=SECOND), OK),
+        ("14 days", rule("break-glass", TWO, "a", lasts=14 * DAY), OK),
+        ("a second more", rule("break-glass", TWO, "a", lasts=14 * DAY + SECOND), INVALID),
+    ],
+)
+def test_only_temporary_rules_end_and_nobody_acts_alone(case: str, draft: Rule, expected: str) -> None:
+    assert answer(reread, draft) == expected, case
+
+
+def test_a_root_names_no_role_twice() -> None:
+    assert answer(reread, replace(ROOT, quorum=(need("root"), need("root", 2)))) == INVALID
+
+
+@for_each_row(
+    "case, changes, expected",
+    [
+        ("no rules", {"rules": ()}, OK),
+        ("rules for different products", {"rules": (RELEASE, replace(RELEASE, products=names("gizmo")))}, OK),
+        ("two for one product", {"rules": (RELEASE, replace(RELEASE, products=names("gadget")))}, INVALID),
+        ("a witness's name twice", {"log": replace(log("alice"), witnesses=NAMESAKES)}, INVALID),
+        ("a signer's key signs the log", {"log": log("alice", by="bob")}, INVALID),
+        ("a witness's key signs the log", {"log": log("alice", by="alice/witness")}, INVALID),
+        (
+            "a signer's key releases",
+            {"release_keys": (ReleaseKey(key=key("bob"), products=names("")),)},
+            INVALID,
+        ),
+        ("a former key is revoked", {"revoked_keys": revoked_keys("bob/old")}, OK),
+        ("a signer's key is revoked", {"revoked_keys": revoked_keys("bob/old bob/phone")}, INVALID),
+        ("the log's key is revoked", {"revoked_keys": revoked_keys("log")}, INVALID),
+        ("a witness's key is revoked", {"revoked_keys": revoked_keys("carol/witness")}, INVALID),
+        ("a release key is revoked", {"revoked_keys": revoked_keys("release-key")}, INVALID),
+    ],
+)
+def test_a_policy_lists_nothing_twice_and_no_revoked_key(
+    case: str, changes: dict[str, Any], expected: str
+) -> None:
+    assert answer(reread, policy_with(**changes)) == expected, case
+
+
+@for_each_row(
+    "witnesses, threshold, expected",
+    [(0, 1, OK), (64, 32, OK), (65, 1, MALFORMED), (1, 0, MALFORMED), (64, 33, MALFORMED)],
+)
+def test_a_log_needs_1_to_32_of_up_to_64_witnesses(witnesses: int, threshold: int, expected: str) -> None:
+    assert answer(reread, log("alice " * witnesses, threshold)) == expected
+
+
+def test_a_rule_is_found_by_action_and_product() -> None:
+    rules = RELEASE, replace(RELEASE, products=names("gizmo")), rule("hold", TWO, "a")
+    policy = policy_with(rules=rules)
+    assert policy.find_rule(Action.RELEASE, "gadget") == rules[0]
+    assert policy.find_rule(Action.RELEASE, "gizmo") == rules[1]
+    assert policy.find_rule(Action.HOLD, "gadget") == rules[2]
+    assert policy.find_rule(Action.HOLD, "gizmo") is None
+
+
+def test_a_lineage_is_the_history_and_then_the_policy_itself() -> None:
+    policy = policy_with(history=(FOREIGN, FIRST.policy.digest))
+    assert policy.lineage == (FOREIGN, FIRST.policy.digest, policy.digest)

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Seating, against trying every way to seat."""
+
+from collections import Counter
+from collections.abc import Mapping, Set
+from itertools import product
+
+from quorumseal.kernel.quorum import count_seats, fill_seats
+from quorumseal.value import replace
+from tests.kernel.answers import MALFORMED, OK, answer, reread
+from tests.stage.acme import FOUR, ROOT
+from tests.stage.documents import need
+from tests.stage.table import for_each_row
+
+
+def most_seated(seats: str, roles_of: Mapping[str, Set[str]]) -> int:
+    """Each letter is a seat: leave the first empty, or give it to anybody who can take it."""
+    if not seats:
+        return 0
+    able = (name for name, roles in roles_of.items() if seats[0] in roles)
+    taken = (1 + most_seated(seats[1:], {**roles_of, name: set()}) for name in able)
+    return max([most_seated(seats[1:], roles_of), *taken])
+
+
+@for_each_row("seats, signers", [("abc", "xyz"), ("aab", "wxyz"), ("aabb", "wxyz"), ("abbc", "xyz")])
+def test_as_many_seats_are_filled_as_can_be_whoever_holds_which_roles(seats: str, signers: str) -> None:
+    thresholds = Counter(seats)
+    quorum = [need(role, threshold) for role, threshold in thresholds.items()]
+    choices = [set("".join(each)) for each in product(*(("", role) for role in thresholds))]
+    for held in product(choices, repeat=len(signers)):
+        roles_of = dict(zip(signers, held, strict=True))
+        seated = fill_seats(quorum, roles_of)
+        assert len(seated) == most_seated(seats, roles_of), roles_of
+        assert all(role in roles_of[name] for name, role in seated.items()), roles_of
+        assert Counter(seated.values()) <= thresholds, roles_of
+        assert seated == fill_seats(quorum, dict(reversed(roles_of.items()))), roles_of
+
+
+def test_one_signer_can_move_all_others_along_ten_roles() -> None:
+    roles_of = {f"s{each}": {f"r{each}", f"r{each + 1}"} for each in range(9)} | {"tail": {"r0"}}
+    seated = fill_seats([need(f"r{each}") for each in range(10)], roles_of)
+    assert seated == {f"s{each}": f"r{each + 1}" for each in range(9)} | {"tail": "r0"}
+
+
+def test_a_need_stands_for_as_many_seats_as_its_threshold() -> None:
+    assert count_seats(FOUR) == 4
+
+
+@for_each_row("threshold, expected", [(0, MALFORMED), (1, OK), (64, OK), (65, MALFORMED)])
+def test_a_threshold_is_one_to_sixty_four(threshold: int, expected: str) -> None:
+    assert answer(reread, need("root", threshold)) == expected
+
+
+@for_each_row("size, expected", [(0, MALFORMED), (1, OK), (10, OK), (11, MALFORMED)])
+def test_a_quorum_has_one_to_ten_needs(size: int, expected: str) -> None:
+    assert answer(reread, replace(ROOT, quorum=tuple(need(f"r{each}") for each in range(size)))) == expected

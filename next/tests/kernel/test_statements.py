@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a request may say, whatever the policy."""
+
+from typing import Any
+
+from quorumseal.kernel.documents import NOTHING
+from tests.kernel.answers import FOREIGN, MALFORMED, OK, TICK, answer, reread
+from tests.stage.acme import FIRST
+from tests.stage.documents import DAY, START, names, request, subject
+from tests.stage.table import for_each_row
+
+
+@for_each_row(
+    "case, action, changes, expected",
+    [
+        ("it expires as it is signed", "release", {"expires": START}, MALFORMED),
+        ("it expires before", "release", {"expires": START - TICK}, MALFORMED),
+        ("it expires just after", "release", {"expires": START + TICK}, OK),
+        ("after 90 days", "release", {"expires": START + 90 * DAY}, OK),
+        ("later", "release", {"expires": START + 90 * DAY + TICK}, MALFORMED),
+        ("one name twice", "release", {"artifacts": (subject("a", b"1"), subject("a", b"2"))}, MALFORMED),
+        ("one content twice", "release", {"artifacts": (subject("a"), subject("b"))}, OK),
+        ("no artifacts", "release", {"artifacts": ()}, MALFORMED),
+        ("no artifacts", "break-glass", {"artifacts": ()}, MALFORMED),
+        ("no artifacts", "revoke", {"artifacts": ()}, OK),
+        ("no artifacts", "hold", {"artifacts": ()}, OK),
+        ("it lifts", "release", {"lifts": names(FOREIGN)}, OK),
+        ("it lifts", "break-glass", {"lifts": names(FOREIGN)}, MALFORMED),
+        ("it lifts", "revoke", {"lifts": names(FOREIGN)}, MALFORMED),
+        ("it lifts", "hold", {"lifts": names(FOREIGN)}, MALFORMED),
+    ],
+)
+def test_the_fields_of_a_request_agree(
+    case: str, action: str, changes: dict[str, Any], expected: str
+) -> None:
+    assert answer(reread, request("rita", FIRST.policy, START, action, **changes)) == expected, case
+
+
+@for_each_row("size, expected", [(1000, OK), (1001, MALFORMED)])
+def test_a_request_has_up_to_a_thousand_artifacts(size: int, expected: str) -> None:
+    artifacts = tuple(subject(str(each)) for each in range(size))
+    assert answer(reread, request("rita", FIRST.policy, START, artifacts=artifacts)) == expected
+
+
+def test_the_requesters_are_the_signer_and_the_person_named() -> None:
+    assert request("rita", FIRST.policy, START).requesters == {"rita"}
+    assert request("ci", FIRST.policy, START, on_behalf_of="rita").requesters == {"ci", "rita"}
+
+
+@for_each_row(
+    "action, subjects",
+    [("release", (subject(),)), ("break-glass", NOTHING), ("revoke", NOTHING), ("hold", NOTHING)],
+)
+def test_only_approvals_of_a_release_are_about_its_artifacts(action: str, subjects: object) -> None:
+    assert request("rita", FIRST.policy, START, action).approval_subjects == subjects

@@ -1,0 +1,267 @@
+# SPDX-License-Identifier: Apache-2.0
+"""V: the answer to a consumer.  A status is given here as already proven: ``test_status`` proves them."""
+
+from collections.abc import Sequence
+from datetime import datetime, timedelta
+from typing import Any, Final
+
+from quorumseal.kernel.documents import write_file
+from quorumseal.kernel.entries import Outcome, Revocation, heads_of
+from quorumseal.kernel.files import File
+from quorumseal.kernel.status import VerifiedStatus
+from quorumseal.kernel.trust import Trust
+from quorumseal.kernel.verifier import Bundle, Question, VerifiedRelease, verify
+from quorumseal.value import replace
+from tests.kernel.answers import FOREIGN, OK, SKEW, TICK, answer, refusal_of
+from tests.kernel.ceremonies import ENOUGH, entries_of
+from tests.stage.acme import FIRST, FOUNDERS, ROOT
+from tests.stage.documents import ARTIFACT, DAY, HOUR, START, Governance, names, revoked_keys, subject
+from tests.stage.log import WrittenLog
+from tests.stage.table import for_each_row
+
+UNLISTED, REVOKED, HELD = "release.unlisted", "release.revoked", "release.held"
+NOW, END = START + DAY, START + 3 * DAY
+HASH: Final = subject().digest.sha256
+QUESTION: Final = Question(files=(File(path=ARTIFACT, sha256=HASH),))
+LENIENT: Final = FIRST.trust()
+STRICT: Final = FIRST.trust(status_required=True)
+SECOND: Final = FIRST.next(FOUNDERS)
+
+
+def bundle_of(
+    decisions: str = ENOUGH, governance: Governance = FIRST, witnessed: datetime = START + HOUR, **asked: Any
+) -> Bundle:
+    written = WrittenLog(governance, START)
+    entries = tuple(map(written.append, entries_of(decisions, under=governance.policy, **asked)))
+    written.cosign("alice carol", witnessed)
+    return Bundle(signed=governance.signed, entries=entries, proofs=written.proofs(entries[-1]))
+
+
+def status_of(
+    governance: Governance = FIRST, listed: Sequence[Bundle] = (), **changes: Any
+) -> VerifiedStatus:
+    commits = tuple(each.entries[-1].digest for each in listed)
+    heads = heads_of(Outcome(commit=each) for each in commits)
+    usual = VerifiedStatus(
+        policy=governance.policy,
+        roots=(governance.root.digest,),
+        signed_at=NOW,
+        as_of=START,
+        commits=commits,
+        heads=heads,
+        revocations=frozenset(),
+    )
+    return replace(usual, **changes)
+
+
+def judge(
+    bundle: Bundle,
+    status: VerifiedStatus | None = None,
+    trust: Trust = LENIENT,
+    at: datetime = NOW,
+    **asked: Any,
+) -> VerifiedRelease:
+    return verify(write_file(bundle), trust, replace(QUESTION, **asked), status=status, at=at)
+
+
+def revocation(version: str = "1.0", commit: str = FOREIGN, **changes: Any) -> Outcome:
+    usual = Revocation(product="widget", version=version, artifacts=frozenset())
+    return Outcome(commit=commit, revocation=replace(usual, **changes))
+
+
+BUNDLE: Final = bundle_of()
+BREAK_GLASS: Final = bundle_of("alice, carol", action="break-glass")
+BEFORE, AFTER = status_of(listed=[BUNDLE]).heads
+
+
+def test_a_verified_release_says_what_was_proven() -> None:
+    release = judge(BUNDLE, status_of(SECOND, [BUNDLE]))
+    assert (release.commit.entry, release.commit.ceremony.policy) == (BUNDLE.entries[-1], FIRST.policy)
+    assert [each.signers for each in release.tally.seats] == [("alice", "bob"), ("carol",), ("dan",)]
+    assert (release.artifacts, release.witnessed_at) == ((subject(),), START + HOUR)
+    assert release.newest_policy == SECOND.policy
+
+
+@for_each_row(
+    "case, status, trust, expected",
+    [
+        ("none is needed", None, LENIENT, OK),
+        ("one is required", None, STRICT, "status.missing"),
+        ("and given", status_of(), STRICT, OK),
+        ("but old", status_of(signed_at=NOW - 8 * DAY), STRICT, "status.stale"),
+        ("any other may have any age", status_of(signed_at=NOW - 800 * DAY), LENIENT, OK),
+        ("another root is pinned", None, FIRST.trust(root=FOREIGN), "root.not_pinned"),
+        ("the oldest policy", None, FIRST.trust(oldest_policy=FIRST.policy.digest), OK),
+        ("an older one", None, FIRST.trust(oldest_policy=SECOND.policy.digest), "policy.too_old"),
+        (
+            "with a newer status",
+            status_of(SECOND, [BUNDLE]),
+            FIRST.trust(oldest_policy=SECOND.policy.digest),
+            OK,
+        ),
+    ],
+)
+def test_the_trust_file_says_how_much_must_be_known(
+    case: str, status: VerifiedStatus | None, trust: Trust, expected: str
+) -> None:
+    assert answer(judge, BUNDLE, status, trust) == expected, case
+
+
+@for_each_row(
+    "case, of_bundle, of_status, expected",
+    [
+        ("a newer policy", SECOND, FIRST, OK),
+        ("that too few signed", FIRST.next("alice"), FIRST, "root.quorum"),
+        ("a status vouches for its lineage", FIRST.next("alice"), FIRST.next("alice").next(FOUNDERS), OK),
+        ("a sibling", FIRST.next(FOUNDERS, notes={}), SECOND, "policy.fork"),
+        ("a policy of a retired root", SECOND, FIRST.next(FOUNDERS, root=ROOT), "root.not_pinned"),
+    ],
+)
+def test_bundle_and_status_are_of_one_lineage(
+    case: str, of_bundle: Governance, of_status: Governance, expected: str
+) -> None:
+    bundle = bundle_of(governance=of_bundle)
+    assert answer(judge, bundle, status_of(of_status, [bundle])) == expected, case
+
+
+def test_a_required_status_is_stale_once_a_bundle_shows_a_newer_policy() -> None:
+    newer = bundle_of(governance=SECOND)
+    assert refusal_of(judge, newer, status_of(), STRICT) == {"code": "status.stale", "dated": START}
+    assert judge(newer, status_of()).newest_policy == SECOND.policy
+
+
+@for_each_row(
+    "action, asked",
+    [("revoke", {}), ("hold", {}), ("release", {"product": "gadget"}), ("release", {"version": "1"})],
+)
+def test_only_a_release_of_what_the_consumer_names_verifies(action: str, asked: dict[str, Any]) -> None:
+    expected = {"code": "release.other", "action": action, "release": "widget 1.0"}
+    assert refusal_of(judge, bundle_of(action=action), **asked) == expected
+
+
+def test_the_quorum_approved_these_files_under_these_names() -> None:
+    renamed = (File(path="other", sha256=HASH),)
+    assert answer(judge, BUNDLE, product="widget", version="1.0") == OK
+    assert answer(judge, bundle_of("alice")) == "quorum.short"
+    assert answer(judge, BUNDLE, files=renamed) == "artifact.renamed"
+    assert answer(judge, BUNDLE, files=renamed, renamed=True) == OK
+
+
+def test_a_commit_is_at_most_five_minutes_ahead_and_a_release_never_gets_old() -> None:
+    assert answer(judge, BUNDLE, at=START - SKEW) == answer(judge, BUNDLE, at=START + 9000 * DAY) == OK
+    assert refusal_of(judge, BUNDLE, at=START - SKEW - TICK) == {"code": "clock.behind", "dated": START}
+
+
+@for_each_row(
+    "case, status, expected",
+    [
+        ("listed", status_of(FIRST, [BUNDLE], as_of=NOW), OK),
+        ("the status is older", status_of(as_of=START - TICK), OK),
+        ("of the same instant", status_of(as_of=START), OK),
+        ("it is later", status_of(as_of=START + TICK), UNLISTED),
+        ("it has a newer policy", status_of(SECOND, as_of=START - TICK), UNLISTED),
+        ("listed and unseen, one policy later", status_of(SECOND, [BUNDLE]), OK),
+        ("two policies later", status_of(SECOND.next(FOUNDERS, seen=BEFORE), [BUNDLE]), UNLISTED),
+        ("seen, two policies later", status_of(SECOND.next(FOUNDERS, seen=AFTER), [BUNDLE]), OK),
+    ],
+)
+def test_the_past_is_closed(case: str, status: VerifiedStatus, expected: str) -> None:
+    assert answer(judge, BUNDLE, status) == expected, case
+
+
+@for_each_row(
+    "labels, good_until, expected",
+    [
+        ("bob", BEFORE, "release.revoked_key"),
+        ("rita", BEFORE, "release.revoked_key"),
+        ("alice/witness", BEFORE, "log.witnesses"),
+        ("bob rita alice/witness", AFTER, OK),
+        ("erin bob/phone frank/witness", BEFORE, OK),
+    ],
+)
+def test_a_revoked_key_counts_only_within_its_good_until(labels: str, good_until: str, expected: str) -> None:
+    second = FIRST.next(FOUNDERS, revoked_keys=revoked_keys(labels, good_until))
+    assert answer(judge, BUNDLE, status_of(second, [BUNDLE])) == expected
+
+
+def test_a_spare_approval_takes_the_seat_of_a_void_key() -> None:
+    bundle, second = bundle_of(f"{ENOUGH}, erin"), FIRST.next(FOUNDERS, revoked_keys=revoked_keys("bob"))
+    assert judge(bundle, status_of(second, [bundle])).tally.seats[0].signers == ("alice", "erin")
+
+
+@for_each_row(
+    "code, governance, asked",
+    [("request.expired", FIRST, {"expires": NOW}), ("policy.expired", FIRST.next(FOUNDERS, expires=NOW), {})],
+)
+def test_witnesses_saw_the_commit_before_request_and_policy_expired(
+    code: str, governance: Governance, asked: dict[str, Any]
+) -> None:
+    timely, late = (
+        bundle_of(ENOUGH, governance, NOW - early, **asked) for early in (timedelta(seconds=1), 0 * TICK)
+    )
+    assert answer(judge, timely) == OK
+    assert refusal_of(judge, late) == {"code": code, "expired": NOW}
+
+
+@for_each_row(
+    "case, outcome, expected",
+    [
+        ("this version", revocation(), REVOKED),
+        ("another", revocation("0.9", artifacts=frozenset({bytes(32)})), OK),
+        ("another with these bytes", revocation("0.9", artifacts=frozenset({HASH, bytes(32)})), REVOKED),
+        (
+            "with bytes that the consumer has not",
+            revocation("0.9", artifacts=frozenset({subject("b", b"b").digest.sha256})),
+            OK,
+        ),
+        ("another product", revocation(product="gadget", artifacts=frozenset({HASH})), OK),
+        ("a lifted revocation", revocation(commit=BEFORE), OK),
+        ("a lifted hold", revocation(commit=BEFORE, until=END), OK),
+        ("a hold in its last instant", revocation(until=NOW + TICK), HELD),
+        ("a hold at its end", revocation(until=NOW), OK),
+    ],
+)
+def test_a_revocation_applies_by_version_or_bytes(case: str, outcome: Outcome, expected: str) -> None:
+    bundle = bundle_of(artifacts=(subject(), subject("b", b"b")), lifts=names(BEFORE))
+    assert answer(judge, bundle, status_of(revocations=frozenset({outcome}))) == expected, case
+
+
+def test_a_refusal_names_the_first_revoked_version_or_else_the_longest_hold() -> None:
+    same = frozenset({HASH})
+    holds = frozenset(
+        revocation(f"0.{9 - days}", artifacts=same, until=NOW + days * DAY) for days in range(1, 6)
+    )
+    revoked = holds | {revocation(f"2.{minor}", artifacts=same) for minor in range(5)}
+    longest = {"code": HELD, "release": "widget 0.4", "until": NOW + 5 * DAY}
+    assert refusal_of(judge, BUNDLE, status_of(revocations=holds)) == longest
+    assert refusal_of(judge, BUNDLE, status_of(revocations=revoked)) == {
+        "code": REVOKED,
+        "release": "widget 2.0",
+    }
+
+
+def test_a_break_glass_counts_before_its_end_if_the_consumer_allows_it() -> None:
+    assert answer(judge, BREAK_GLASS, at=END - TICK, allow_break_glass=True) == OK
+    assert refusal_of(judge, BREAK_GLASS, at=END - TICK) == {"code": "release.provisional", "until": END}
+    assert refusal_of(judge, BREAK_GLASS, at=END) == {"code": "release.lapsed", "until": END}
+
+
+@for_each_row("gone, expected", [("bob", OK), ("carol", "release.lapsed"), ("rita", "release.lapsed")])
+def test_a_break_glass_lapses_when_its_people_leave_and_a_release_does_not(gone: str, expected: str) -> None:
+    status = status_of(FIRST.next(FOUNDERS, signers=FIRST.signers_with(without=gone)), [BREAK_GLASS, BUNDLE])
+    assert answer(judge, BREAK_GLASS, status, allow_break_glass=True) == expected
+    assert answer(judge, BUNDLE, status) == OK
+
+
+def test_the_first_rule_that_refuses_is_the_answer() -> None:
+    late = bundle_of("alice, carol", witnessed=START + 7 * DAY, action="break-glass")
+    second = FIRST.next(FOUNDERS, revoked_keys=revoked_keys("carol"))
+    revoked = frozenset({revocation()})
+    unlisted = status_of(second, revocations=revoked)
+    too_old = FIRST.trust(oldest_policy=FOREIGN)
+    assert answer(judge, late, unlisted, too_old, version="2") == "policy.too_old"
+    assert answer(judge, late, unlisted, version="2") == "release.other"
+    assert answer(judge, late, unlisted) == UNLISTED
+    assert answer(judge, late, status_of(second, [late], revocations=revoked)) == "release.revoked_key"
+    assert answer(judge, late, status_of(revocations=revoked)) == "request.expired"
+    assert answer(judge, BREAK_GLASS, status_of(revocations=revoked), at=END) == REVOKED
