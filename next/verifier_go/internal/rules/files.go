@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"quorumseal.dev/verifier/internal/shown"
 )
 
 // File is one of the consumer's files.
@@ -45,7 +47,7 @@ func matchFiles(files []File, all []subject, renamed bool) error {
 	if slices.ContainsFunc(files, func(f File) bool { return f.InFolder }) {
 		for _, artifact := range artifacts {
 			if !found[artifact.name] {
-				return refusef("artifact.missing", "%q is missing", artifact.name)
+				return refusef("artifact.missing", "%s is missing", shown.Foreign(artifact.name))
 			}
 		}
 	}
@@ -56,16 +58,16 @@ func matchFiles(files []File, all []subject, renamed bool) error {
 func (f File) artifact(artifacts []subject, renamed bool) (subject, error) {
 	if called := f.calledLike(artifacts); called != nil {
 		if called.hash != f.Hash {
-			return subject{}, refusef("artifact.other", "%q has sha256:%.16s…, but sha256:%.16s… was approved", f.Path, f.Hash, called.hash)
+			return subject{}, refusef("artifact.other", "%s has sha256:%.16s…, but sha256:%.16s… was approved", shown.Foreign(f.Path), f.Hash, called.hash)
 		}
 		return *called, nil
 	}
 	same := first(artifacts, func(a subject) bool { return a.hash == f.Hash })
 	if same == nil {
-		return subject{}, refusef("artifact.other", "%q is no part of the release", f.Path)
+		return subject{}, refusef("artifact.other", "%s is no part of the release", shown.Foreign(f.Path))
 	}
 	if !renamed {
-		return subject{}, refusef("artifact.renamed", "%q was approved as %q", f.Path, same.name)
+		return subject{}, refusef("artifact.renamed", "%s was approved as %s", shown.Foreign(f.Path), shown.Foreign(same.name))
 	}
 	return *same, nil
 }

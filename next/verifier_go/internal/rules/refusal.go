@@ -10,13 +10,14 @@ package rules
 import (
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 )
 
 // Refusal is the answer no.
 type Refusal struct {
 	Code string
-	Fact string // what the code alone does not say, or "". It may quote foreign text
+	Fact string // what the code alone does not say, or "". It is safe to show
 }
 
 func (r *Refusal) Error() string { return r.Code + ": " + r.Fact }
@@ -33,7 +34,7 @@ func AsRefusal(err error) *Refusal {
 	if errors.As(err, &refusal) {
 		return refusal
 	}
-	return &Refusal{"defect", err.Error()}
+	return &Refusal{"defect", strconv.QuoteToASCII(err.Error())}
 }
 
 // Exit returns the exit code of section 6.

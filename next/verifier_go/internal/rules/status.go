@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"quorumseal.dev/verifier/internal/proofs"
+	"quorumseal.dev/verifier/internal/shown"
 )
 
 // Status is a status file for which S1 and S3 hold.
@@ -144,11 +145,11 @@ func (s *Status) fresh(trust *Trust, at time.Time) error {
 	case s.signedAt.After(at.Add(clockSkew)) || s.entry.at.After(at.Add(clockSkew)):
 		return refuse("clock.behind")
 	case at.After(s.signedAt.Add(trust.maxSignedAge)):
-		return refusef("status.stale", "it was signed on %s", Spoken(s.signedAt))
+		return refusef("status.stale", "it was signed on %s", shown.Instant(s.signedAt))
 	case at.After(s.entry.at.Add(trust.maxWitnessedAge)):
-		return refusef("status.stale", "witnesses vouch for it as of %s", Spoken(s.entry.at))
+		return refusef("status.stale", "witnesses vouch for it as of %s", shown.Instant(s.entry.at))
 	case !at.Before(s.policy.expires):
-		return refusef("policy.expired", "it expired on %s", Spoken(s.policy.expires))
+		return refusef("policy.expired", "it expired on %s", shown.Instant(s.policy.expires))
 	}
 	return nil
 }

@@ -5,6 +5,8 @@ package rules
 import (
 	"slices"
 	"time"
+
+	"quorumseal.dev/verifier/internal/shown"
 )
 
 // Question is what a consumer asks of a bundle.
@@ -34,9 +36,6 @@ type Release struct {
 
 // Provisional tells a break-glass from a release.
 func (r *Release) Provisional() bool { return !r.Ends.IsZero() }
-
-// Spoken writes an instant as people say it.
-func Spoken(at time.Time) string { return at.UTC().Format("2 Jan 2006, 15:04 UTC") }
 
 // Verify applies V1 to V7 in their order. The first refusal is its answer.
 func Verify(b *Bundle, q Question) (*Release, error) {
@@ -114,13 +113,13 @@ func Verify(b *Bundle, q Question) (*Release, error) {
 	// V7. Break-glass.
 	if r.action == actionBreakGlass {
 		if !q.At.Before(release.Ends) {
-			return nil, refusef("release.lapsed", "it ended on %s", Spoken(release.Ends))
+			return nil, refusef("release.lapsed", "it ended on %s", shown.Instant(release.Ends))
 		}
 		if _, err := c.tally(newest); err != nil {
 			return nil, refusef("release.lapsed", "the newest policy would not allow it")
 		}
 		if !q.AllowBreakGlass {
-			return nil, refusef("release.provisional", "it ends on %s", Spoken(release.Ends))
+			return nil, refusef("release.provisional", "it ends on %s", shown.Instant(release.Ends))
 		}
 	}
 	return release, nil
@@ -171,7 +170,7 @@ func (q Question) notRevoked(r *request) (held error) {
 		case revoked.until.IsZero():
 			return refusef("release.revoked", "the revocation is of %s %s", revoked.product, revoked.version)
 		case q.At.Before(revoked.until):
-			held = refusef("release.held", "the hold on %s %s ends on %s", revoked.product, revoked.version, Spoken(revoked.until))
+			held = refusef("release.held", "the hold on %s %s ends on %s", revoked.product, revoked.version, shown.Instant(revoked.until))
 		}
 	}
 	return held
