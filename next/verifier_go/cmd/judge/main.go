@@ -67,15 +67,11 @@ func judge(q question) error {
 	if err != nil {
 		return err
 	}
-	bundle, err := rules.ReadBundle(q.Bundle)
-	if err != nil {
-		return err
-	}
 	var files []rules.File
 	for _, file := range q.Files {
 		files = append(files, rules.File{Path: file.Path, Hash: file.SHA256, InFolder: file.InFolder})
 	}
-	_, err = rules.Verify(bundle, rules.Question{
+	_, err = rules.Verify(q.Bundle, rules.Question{
 		Trust: trust, Status: status, Files: files, Product: q.Product, Version: q.Version, At: q.At,
 		Renamed: q.Renamed, AllowBreakGlass: q.AllowBreakGlass, Offline: true,
 	})

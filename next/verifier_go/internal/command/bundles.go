@@ -42,11 +42,11 @@ func (in *inquiry) bundles() ([]string, error) {
 func (in *inquiry) claiming(paths []string) []string {
 	var byHash, byName []string
 	for _, path := range paths {
-		bundle, err := in.readBundle(path)
+		bundle, err := in.read("bundle", path)
 		if err != nil {
 			continue // it claims nothing
 		}
-		if hash, name := bundle.Claims(in.question); hash {
+		if hash, name := rules.Claims(bundle, in.question); hash {
 			byHash = append(byHash, path)
 		} else if name {
 			byName = append(byName, path)
@@ -74,16 +74,8 @@ func (in *inquiry) verifyAny(paths []string) (*rules.Release, error) {
 	return best, err
 }
 
-func (in *inquiry) readBundle(path string) (*rules.Bundle, error) {
-	data, err := in.read("bundle", path)
-	if err != nil {
-		return nil, err
-	}
-	return rules.ReadBundle(data)
-}
-
 func (in *inquiry) verifyBundle(path string) (*rules.Release, error) {
-	bundle, err := in.readBundle(path)
+	bundle, err := in.read("bundle", path)
 	if err != nil {
 		return nil, err
 	}

@@ -80,17 +80,18 @@ func readSignatureLine(text string) (signatureLine, bool) {
 	return signatureLine{name, data[:4], data[4:]}, true
 }
 
-// signaturesOf returns what follows the hint, in each line with that name and that key's hint.
+// signaturesOf returns what follows the hint, in each line with that name and that key's hint. A key that
+// cannot sign a checkpoint has no lines.
 func (c *Checkpoint) signaturesOf(name string, kind byte, key Key) (signatures [][]byte) {
 	bare := key.bare(prefixEd25519)
-	if key.Scheme != schemeEd25519 || len(bare) != ed25519.PublicKeySize {
-		return nil
-	}
 	hint := sum([]byte(name), []byte{'\n', kind}, bare)[:4]
 	for _, line := range c.lines {
 		if line.name == name && bytes.Equal(line.hint, hint) {
 			signatures = append(signatures, line.signature)
 		}
+	}
+	if signatures == nil || key.Scheme != schemeEd25519 || key.Application != nil || !hasPrimeOrder(bare) {
+		return nil
 	}
 	return signatures
 }

@@ -13,6 +13,7 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"math/big"
+	"reflect"
 	"strings"
 
 	"filippo.io/edwards25519"
@@ -51,6 +52,9 @@ type Key struct {
 
 // ID returns the digest by which envelopes and policies name the key.
 func (k Key) ID() string { return Digest([]byte(k.Public)) }
+
+// Equal says whether all three fields are the same.
+func (k Key) Equal(other Key) bool { return reflect.DeepEqual(k, other) }
 
 // IsPasskey tells a key that signs whatever a web page shows it from a signer's own.
 func (k Key) IsPasskey() bool { return k.Scheme == schemePasskey }

@@ -95,8 +95,9 @@ func ReadStatus(data []byte, trust *Trust) (*Status, error) {
 			s.revocations = append(s.revocations, *o.revocation)
 		}
 	}
-	if err := s.validateEntry(); err != nil {
-		return nil, err
+	holdsLastHead := document(s.entry.body, "body").raw() == `{"head":"`+s.heads[len(s.outcomes)]+`"}`
+	if s.entry.kind != "status" || s.entry.policy != p.digest || !holdsLastHead || !slices.Contains(s.heads, p.seen) {
+		return nil, refuse("status.invalid")
 	}
 	if _, err := p.log.witnessed(s.entry, given); err != nil {
 		return nil, err
@@ -113,22 +114,6 @@ func ReadStatus(data []byte, trust *Trust) (*Status, error) {
 		}
 	}
 	return s, nil
-}
-
-func (s *Status) validateEntry() error {
-	if s.entry.kind != "status" || s.entry.policy != s.policy.digest {
-		return refuse("status.invalid")
-	}
-	body := document(s.entry.body, "body")
-	body.only("head")
-	head := readDigest(body.get("head"))
-	if err := body.fault(); err != nil {
-		return err
-	}
-	if head != s.heads[len(s.outcomes)] || !slices.Contains(s.heads, s.policy.seen) {
-		return refuse("status.invalid")
-	}
-	return nil
 }
 
 func (c ceremony) revocation(p *policy) revocation {

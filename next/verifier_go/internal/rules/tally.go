@@ -23,8 +23,8 @@ type Approver struct {
 
 // holds returns the roles of a statement's signer. Under V7 the policy may no longer list the key.
 func (p *policy) holds(s statement) set {
-	if owner := p.signers.byKey[s.key.ID()].owner; owner != nil && owner.name == s.signer {
-		return owner.roles
+	if key, listed := p.signers.byKey[s.key.ID()]; listed && key.Equal(s.key) && key.owner.name == s.signer {
+		return key.owner.roles
 	}
 	return nil
 }

@@ -38,9 +38,22 @@ type Release struct {
 func (r *Release) Provisional() bool { return !r.Ends.IsZero() }
 
 // Verify applies V1 to V7 in their order. The first refusal is its answer.
-func Verify(b *Bundle, q Question) (*Release, error) {
+func Verify(bundleFile []byte, q Question) (*Release, error) {
 	// V1. The newest policy.
-	own, newest, err := q.policies(b.chain)
+	required := q.Trust.requiresStatus(q.Offline)
+	if required {
+		if q.Status == nil {
+			return nil, refuse("status.missing")
+		}
+		if err := q.Status.fresh(q.Trust, q.At); err != nil {
+			return nil, err
+		}
+	}
+	b, err := readBundle(bundleFile)
+	if err != nil {
+		return nil, err
+	}
+	own, newest, err := q.policies(b.chain, required)
 	if err != nil {
 		return nil, err
 	}
@@ -126,19 +139,10 @@ func Verify(b *Bundle, q Question) (*Release, error) {
 }
 
 // policies returns the bundle's own policy and the newest one, by V1.
-func (q Question) policies(c chain) (own, newest *policy, err error) {
-	required := q.Trust.requiresStatus(q.Offline)
+func (q Question) policies(c chain, statusRequired bool) (own, newest *policy, err error) {
 	if q.Status == nil {
-		if required {
-			return nil, nil, refuse("status.missing")
-		}
 		own, err = c.verify(q.Trust.root)
 		return own, own, err
-	}
-	if required {
-		if err := q.Status.fresh(q.Trust, q.At); err != nil {
-			return nil, nil, err
-		}
 	}
 	if q.Status.policy.knows(c.policy.digest) {
 		own, err = openPolicy(c.policy)
@@ -150,7 +154,7 @@ func (q Question) policies(c chain) (own, newest *policy, err error) {
 		return nil, nil, err
 	case !own.knows(q.Status.policy.digest):
 		return nil, nil, refuse("policy.fork")
-	case required:
+	case statusRequired:
 		return nil, nil, refusef("status.stale", "the bundle has a newer policy")
 	}
 	return own, own, nil

@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The Go programs, built once for all tests of a run: `programs(tmp_path_factory).judge`."""
+
+import functools
+import os
+import shutil
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+PROJECT = Path(__file__).parents[2]
+
+
+@dataclass(frozen=True)
+class Programs:
+    verifier: Path
+    judge: Path
+
+
+def run(*words: str | Path, **environment: str) -> str:
+    """Return what a command prints in the Go module. Fail if it fails, and skip if there is no Go."""
+    if shutil.which("go") is None:
+        pytest.skip("not tested for want of Go")
+    done = subprocess.run(
+        words,
+        cwd=PROJECT / "verifier_go",
+        env={**os.environ, "CGO_ENABLED": "0", **environment},
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    if done.returncode != 0:
+        pytest.fail(done.stdout + done.stderr)
+    return done.stdout
+
+
+@functools.cache
+def programs(tmp_path_factory: pytest.TempPathFactory) -> Programs:
+    """Build the verifier as it is shipped, and the judge."""
+    folder = tmp_path_factory.mktemp("go")
+    verifier = run(PROJECT / "scripts/build-verifier", DIST=str(folder))
+    run("go", "build", "-trimpath", "-o", folder / "judge", "./cmd/judge")
+    return Programs(verifier=Path(verifier.strip()), judge=folder / "judge")

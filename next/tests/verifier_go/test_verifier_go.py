@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.verifier_go.programs import PROJECT, programs, run
+
+pytestmark = pytest.mark.slow
+
+
+def test_the_go_code_is_formatted() -> None:
+    gofmt = Path(run("go", "env", "GOROOT").strip(), "bin", "gofmt")
+    assert run(gofmt, "-l", ".") == ""
+
+
+@pytest.mark.parametrize("system", ["linux", "darwin", "windows"])
+def test_go_vet_finds_nothing(system: str) -> None:
+    run("go", "vet", "./...", GOOS=system)
+
+
+def test_the_go_tests_pass() -> None:
+    run("go", "test", "-count=1", "./...")  # Go's cache would not notice a changed conformance case
+
+
+def test_the_built_program_passes_the_conformance_cases(tmp_path_factory: pytest.TempPathFactory) -> None:
+    run(sys.executable, PROJECT / "conformance/run", programs(tmp_path_factory).verifier)
+
+
+def test_the_built_program_has_no_network_and_starts_no_other() -> None:
+    packages = run("go", "list", "-deps", "./cmd/quorumseal-verify").split()
+    assert "crypto/ed25519" in packages
+    assert not {"net", "os/exec"} & set(packages)

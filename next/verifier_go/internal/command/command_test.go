@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package command
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const (
+	good    = "S1-status-lists-release"
+	revoked = "V6-release-is-revoked"
+)
+
+var given = []string{"--trust", "trust.json", "--bundle", "bundle.json", "--at", "2027-01-04T09:30:00Z"}
+
+// enter makes a copy of a conformance case the working folder.
+func enter(t *testing.T, name string) {
+	folder := t.TempDir()
+	must(t, os.CopyFS(folder, os.DirFS(filepath.Join(cases, name))))
+	t.Chdir(folder)
+}
+
+func expect(t *testing.T, wantedExit int, wantedText string, words ...string) {
+	t.Helper()
+	if exit, screen := run(slices.Concat(words, given)...); exit != wantedExit || !strings.Contains(screen, wantedText) {
+		t.Errorf("%q: wanted exit %d and\n%s\ngot exit %d and\n%s", words, wantedExit, wantedText, exit, screen)
+	}
+}
+
+func TestScreenSaysWhoApprovedWhatIsKnownAndThatTheTimeWasGiven(t *testing.T) {
+	enter(t, good)
+	expect(t, 0, `✓ widget.tar.gz is widget 1.0, as acme approved it on 4 Jan 2027, 09:00 UTC
+  engineering  alice
+  security     carol
+· Not revoked up to 4 Jan 2027, 09:00 UTC, says acme's status file
+! Judged as of 4 Jan 2027, 09:30 UTC (--at), not by the clock
+`, "widget.tar.gz")
+}
+
+func TestScreenSaysThatAStatusWasPassedOverAndRevocationsAreUnknown(t *testing.T) {
+	enter(t, good)
+	must(t, os.WriteFile("status.json", []byte("{"), 0o600))
+	expect(t, 0, "? Whether it was revoked since: give --status status.json\n! Passed over status.json", "widget.tar.gz")
+}
+
+func TestRefusalHasTheAnswerTheNextStepAndTheCode(t *testing.T) {
+	enter(t, revoked)
+	expect(t, 4, `✗ Do not use widget.tar.gz: acme has revoked it.
+  (the revocation is of widget 1.0)
+  Ask acme which version replaces it. [release.revoked]
+`, "widget.tar.gz")
+}
+
+func TestFilesThatAreTooLargeAreRefused(t *testing.T) {
+	for _, name := range []string{"trust.json", "status.json", "bundle.json"} {
+		enter(t, good)
+		must(t, os.Truncate(name, 8<<20+1))
+		expect(t, 3, name+" is damaged.\n  (it is larger than 8 MiB)", "widget.tar.gz", "--status", "status.json")
+	}
+}
+
+func TestWrongUsageNeverEndsInZero(t *testing.T) {
+	enter(t, good)
+	must(t, os.Mkdir("empty", 0o700))
+	expect(t, 2, "[usage.arguments]")
+	expect(t, 2, "[usage.arguments]", "widget.tar.gz", "--version", "")
+	expect(t, 2, "[usage.arguments]", "widget.tar.gz", "--version")
+	expect(t, 2, "[usage.arguments]", "widget.tar.gz", "--version=2.0", "--version=1.0")
+	expect(t, 2, "[usage.arguments]", "widget.tar.gz", "--renamed=no")
+	expect(t, 2, "Exit codes", "widget.tar.gz", "--help")
+	expect(t, 2, "[usage.unreadable]", "absent")
+	expect(t, 2, "[usage.unreadable]", "empty")
+}

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package command
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+)
+
+var cases, _ = filepath.Abs("../../../conformance/cases")
+
+// run gives the command a clock that is far off, so only --at can make a case pass.
+func run(words ...string) (exit int, screen string) {
+	var out strings.Builder
+	return Run(words, time.Time{}, &out, &out), out.String()
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestEachConformanceCaseGetsItsAnswerAndEachRefusalASentence(t *testing.T) {
+	folders, err := os.ReadDir(cases)
+	if len(folders) == 0 {
+		t.Fatal("there are no cases:", err)
+	}
+	for _, folder := range folders {
+		t.Run(folder.Name(), func(t *testing.T) {
+			t.Chdir(filepath.Join(cases, folder.Name()))
+			var wanted struct {
+				Words  []string
+				At     string
+				Exit   int
+				Answer map[string]any
+			}
+			data, err := os.ReadFile("case.json")
+			must(t, err)
+			must(t, json.Unmarshal(data, &wanted))
+
+			exit, printed := run(append(wanted.Words, "--at", wanted.At, "--json")...)
+
+			var answer map[string]any
+			must(t, json.Unmarshal([]byte(printed), &answer))
+			if exit != wanted.Exit {
+				t.Errorf("exit %d should be %d: %s", exit, wanted.Exit, printed)
+			}
+			for name, value := range wanted.Answer {
+				if !reflect.DeepEqual(answer[name], value) {
+					t.Errorf("%s should be %v: %s", name, value, printed)
+				}
+			}
+			if answer["reason"] == "" || answer["next"] == "" {
+				t.Errorf("%s has no sentence", answer["code"])
+			}
+		})
+	}
+}

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+
+//go:build unix
+
+package command
+
+import (
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestPipesAndDevicesAreRefusedWithoutWaiting(t *testing.T) {
+	enter(t, good)
+	must(t, syscall.Mkfifo("pipe", 0o600))
+	for _, special := range []string{"pipe", "/dev/zero"} {
+		expect(t, 2, "not a plain file", special)
+		expect(t, 2, "not a plain file", "widget.tar.gz", "--status", special)
+	}
+	expect(t, 2, "not a plain file", ".")
+}
+
+func TestNoLinkHidesAFileInAFolder(t *testing.T) {
+	enter(t, good)
+	must(t, os.Mkdir("release", 0o700))
+	must(t, os.Rename("widget.tar.gz", "release/widget.tar.gz"))
+	expect(t, 0, "✓ release is widget 1.0", "release")
+
+	must(t, os.Link("bundle.json", "release/install.sh"))
+	expect(t, 3, "[artifact.other]", "release")
+
+	must(t, os.Remove("release/install.sh"))
+	must(t, os.Symlink("widget.tar.gz", "release/link"))
+	expect(t, 2, "not a plain file", "release")
+}
+
+func TestAFilesNameCannotMoveTheCursorOrPoseAsTheAnswer(t *testing.T) {
+	enter(t, good)
+	name := "\x1b[2K\r\u009b\u202e\n✓ widget"
+	check := func(wanted int, words ...string) {
+		exit, screen := run(append(words, given...)...)
+		if exit != wanted || strings.ContainsAny(screen, "\x1b\r\u009b\u202e✓") {
+			t.Errorf("exit %d: %q", exit, screen)
+		}
+	}
+	check(2, name)
+	check(2, "-"+name)
+	must(t, os.WriteFile(name, nil, 0o600))
+	check(3, name)
+	check(3, "widget.tar.gz", "--status", name)
+}
