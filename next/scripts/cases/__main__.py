@@ -10,10 +10,35 @@ from typing import Final
 
 from quorumseal.kernel.policy import Action
 from quorumseal.value import instant_text
-from scripts.cases import ceremonies, proofs, quorums, roots, statuses, verdicts
+from scripts.cases import (
+    artifacts,
+    ceremonies,
+    command,
+    documents,
+    encodings,
+    keys,
+    logs,
+    proofs,
+    quorums,
+    roots,
+    statuses,
+    verdicts,
+)
 from scripts.cases.scene import ACCEPTED, USAGE, Scene, Table
 
-CASES: Final = (ceremonies, proofs, quorums, roots, statuses, verdicts)
+CASES: Final = (
+    artifacts,
+    ceremonies,
+    command,
+    documents,
+    encodings,
+    keys,
+    proofs,
+    quorums,
+    roots,
+    statuses,
+    verdicts,
+)
 REFUSED: Final = 3
 EXIT_CODES: Final = {
     ACCEPTED: 0,
@@ -28,6 +53,10 @@ def write_all(folder: Path) -> None:
     for rule, says, code, scene in _rows(*(each.CASES for each in CASES)):
         case = _describe(rule, says, _case(code, scene))
         _write(folder / "cases" / _name(rule, says), {**scene.files, "case.json": case})
+    for rule, says, code, scene in _rows(logs.LOGS):
+        entries = b"".join(each.data + b"\n" for each in (*scene.earlier, *scene.log.entries))
+        log = _describe(rule, says, _log(code, scene))
+        _write(folder / "logs" / _name(rule, says), {"entries.jsonl": entries, "log.json": log})
 
 
 def _rows(*tables: Table) -> Iterator[tuple[str, str, str, Scene]]:
@@ -51,6 +80,14 @@ def _case(code: str, scene: Scene) -> dict[str, object]:
         "exit": EXIT_CODES.get(code, REFUSED),
         "answer": answer,
     }
+
+
+def _log(code: str, scene: Scene) -> dict[str, object]:
+    """A refused log has its fault in the last entry."""
+    given = {"root": scene.pinned, "at": instant_text(scene.now)}
+    if code == ACCEPTED:
+        return {**given, "accepted": {"head": scene.head, "checkpoint": scene.log.checkpoint.text}}
+    return {**given, "refused": {"index": len(scene.earlier) + len(scene.log.entries) - 1, "code": code}}
 
 
 def _describe(rule: str, says: str, fields: Mapping[str, object]) -> bytes:

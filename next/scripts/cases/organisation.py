@@ -64,19 +64,30 @@ def founded(*signers: Signer, root: Root = ROOT, by: str = GOVERNORS, **changes:
     return Governance.found(root, replace(POLICY, **{"signers": FIRST.signers_with(*signers), **changes}), by)
 
 
+SMALLEST: Final = founded(
+    root=root_of("alice", threshold=1),
+    by="alice",
+    signers=(signer("alice", "engineering"), signer("rita", "managers")),
+    rules=(rule("release", (need("engineering"),), "managers"),),
+    log=log("alice"),
+)
+"""For cases in which the quorum is beside the point: alice governs, approves and witnesses."""
+
+
 def signed(payload: bytes, labels: str) -> Envelope:
     return join_envelopes(sign_payload(payload, secret(each)) for each in labels.split())
 
 
 def rewritten(*, root: Edit = unchanged, policy: Edit = unchanged, of: Governance = FIRST) -> Governance:
     """Return a first policy whose payloads were changed before the governors signed them."""
+    by = GOVERNORS if of.root == FIRST.root else "alice"
     root_payload = root(of.signed.roots[0].payload)
     root_digest = digest_of(root_payload)
     payload = policy(of.signed.policy.payload.replace(of.root.digest.encode(), root_digest.encode()))
     return Governance(
         root=replace(of.root, digest=root_digest),
         policy=replace(of.policy, digest=digest_of(payload)),
-        signed=SignedPolicy(roots=(signed(root_payload, GOVERNORS),), policy=signed(payload, GOVERNORS)),
+        signed=SignedPolicy(roots=(signed(root_payload, by),), policy=signed(payload, by)),
     )
 
 

@@ -25,6 +25,7 @@ from scripts.cases.organisation import (
     RELEASE,
     REVOKE,
     ROLES,
+    SMALLEST,
     founded,
     signed,
 )
@@ -197,6 +198,7 @@ BEGUN: Final = under(FIRST)
 ASKED: Final = BEGUN.ask()
 APPROVED: Final = ASKED.approve("alice carol")
 RELEASED: Final = APPROVED.commit()
-EVERY_RULE: Final = (RELEASE, REVOKE, BREAK_GLASS, HOLD)
-PREPARED: Final = under(founded(rules=EVERY_RULE))
+PREPARED: Final = under(founded(rules=(RELEASE, REVOKE, BREAK_GLASS, HOLD)))
 """With a rule for every action."""
+SMALL: Final = under(SMALLEST)
+SMALL_RELEASE: Final = SMALL.release("alice")

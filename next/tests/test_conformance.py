@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The conformance cases: our programs pass them, they cover the specification, and the runner bites."""
+
+import json
+import re
+import runpy
+import subprocess
+import sys
+from datetime import datetime
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+
+from quorumseal.cli.main import main
+from quorumseal.kernel.entries import read_entry
+from quorumseal.kernel.ledger import Ledger, append, open_ledger
+from quorumseal.refusal import Refusal
+from tests.stage.table import for_each_row
+
+PROJECT: Final = Path(__file__).parents[1]
+CONFORMANCE: Final = PROJECT / "conformance"
+CASES: Final = sorted((CONFORMANCE / "cases").iterdir())
+LOGS: Final = sorted((CONFORMANCE / "logs").iterdir())
+SPECIFICATION: Final = (PROJECT / "docs/specification.md").read_text(encoding="utf-8")
+RUNNER: Final = runpy.run_path(str(CONFORMANCE / "run"))
+
+
+def read_log(folder: Path) -> Any:
+    return json.loads((folder / "log.json").read_bytes())
+
+
+def files_in(folder: Path) -> dict[str, bytes]:
+    paths = (path for part in ("cases", "logs") for path in (folder / part).rglob("*") if path.is_file())
+    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in paths}
+
+
+def witness(lines: list[bytes], root: str, at: datetime) -> dict[str, object]:
+    ledger: Ledger | None = None
+    for index, line in enumerate(lines):
+        try:
+            entry = read_entry(line)
+            ledger = open_ledger(entry, root, at=at) if ledger is None else append(ledger, entry, at=at)
+        except Refusal as refusal:
+            return {"refused": {"index": index, "code": refusal.code}}
+    assert ledger is not None
+    return {"accepted": {"head": ledger.head, "checkpoint": ledger.checkpoint.text}}
+
+
+def run(pattern: str, program: str) -> subprocess.CompletedProcess[str]:
+    words = [sys.executable, str(CONFORMANCE / "run"), "--only", pattern, sys.executable, "-c", program]
+    return subprocess.run(words, capture_output=True, text=True, check=False)
+
+
+@pytest.mark.slow
+@for_each_row("folder", CASES, ids=lambda folder: folder.name)
+def test_the_command_passes_each_case(
+    folder: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    case = RUNNER["read_case"](folder)
+    monkeypatch.chdir(folder)
+    exit_code = main(RUNNER["words_of"](case))
+    assert RUNNER["find_fault"](case, exit_code, capsys.readouterr().out) is None
+
+
+@for_each_row("folder", LOGS, ids=lambda folder: folder.name)
+def test_the_kernel_witnesses_each_log_as_it_should(folder: Path) -> None:
+    log, lines = read_log(folder), (folder / "entries.jsonl").read_bytes().splitlines()
+    expected = {verdict: log[verdict] for verdict in ("accepted", "refused") if verdict in log}
+    assert witness(lines, log["root"], datetime.fromisoformat(log["at"])) == expected
+
+
+def test_every_rule_has_an_accepted_and_a_refused_case() -> None:
+    rules = set(re.findall(r"^\*\*([A-Z][0-9]*)\.\*\*", SPECIFICATION, re.MULTILINE))
+    cases = [(each["rule"], each["exit"] == 0) for each in map(RUNNER["read_case"], CASES)]
+    logs = [(each["rule"], "accepted" in each) for each in map(read_log, LOGS)]
+    for wanted in True, False:
+        assert {rule for rule, accepted in cases + logs if accepted == wanted and rule[0].isupper()} == rules
+
+
+def test_the_cases_have_exactly_the_codes_of_the_specification() -> None:
+    dotted = set(re.findall(r"`([a-z]+\.[a-z_]+)`", SPECIFICATION))
+    codes = {each for each in dotted if not each.endswith(".json") and not each.startswith("usage.")}
+    cases = {each["answer"].get("code") for each in map(RUNNER["read_case"], CASES)}
+    logs = {each["refused"]["code"] for each in map(read_log, LOGS) if "refused" in each}
+    assert (cases | logs) - {None} == codes
+
+
+@pytest.mark.slow
+def test_the_files_are_what_the_tables_give_and_fit_any_checkout(tmp_path: Path) -> None:
+    subprocess.run([sys.executable, "-m", "scripts.cases", tmp_path], cwd=PROJECT, check=True)
+    kept, written = files_in(CONFORMANCE), files_in(tmp_path)
+    stale = sorted(name for name in kept | written if kept.get(name) != written.get(name))
+    assert not stale, "run scripts/write-cases"
+    # Windows has 260 characters for a whole path, refuses some, and knows no case.
+    assert [name for name in kept if not re.fullmatch(r"[\w/ ().@%-]{1,120}", name, re.ASCII)] == []
+    assert len({name.lower() for name in kept}) == len(kept)
+    assert max(map(len, kept.values())) < 1_000_000
+
+
+@pytest.mark.slow
+@for_each_row(
+    "exit_code, printed, fault",
+    [
+        (3, '{"verified": false, "code": "quorum.short", "more": 1}', None),
+        (0, '{"verified": true, "product": "widget", "version": "1.0", "provisional": false}', "got 0"),
+        (3, '{"verified": false, "code": "ceremony.vetoed"}', "ceremony.vetoed"),
+        (4, '{"verified": false, "code": "quorum.short"}', "got 4"),
+        (3, "refused: quorum.short", "null"),
+    ],
+)
+def test_the_runner_passes_only_the_expected_answer(exit_code: int, printed: str, fault: str | None) -> None:
+    ran = run("C7-nobody-approves", f"print({printed!r}); raise SystemExit({exit_code})")
+    if fault is None:
+        assert (ran.returncode, ran.stdout) == (0, "1 of 1 cases passed\n")
+    else:
+        assert (ran.returncode, fault in ran.stdout) == (1, True)
+
+
+@pytest.mark.slow
+def test_the_runner_starts_a_real_verifier_in_each_folder() -> None:
+    ran = run("V3-commit-*", "from quorumseal.cli.main import entry; entry()")
+    assert ran.returncode == 0, ran.stdout
+
+
+def test_the_runner_does_not_pass_where_it_has_judged_nothing() -> None:
+    assert run("no-such-case", "").returncode == 2
