@@ -105,7 +105,7 @@ def check_fresh(status: VerifiedStatus, trust: Trust, *, at: datetime) -> None:
 
 
 def merge_statuses(statuses: Sequence[VerifiedStatus]) -> VerifiedStatus:
-    """S4.  Return the newest, with all that is revoked under its policy: no file makes a consumer forget."""
+    """S4.  Return the newest, with all that is revoked under its policy, by any of the files."""
     newest = max(statuses, key=lambda each: (len(each.policy.lineage), each.as_of, each.signed_at))
     require(all(map(newest.follows, statuses)), "policy.fork")
     # An earlier policy's keys may be a thief's by now, and the newest list has what they truly revoked.

@@ -6,7 +6,6 @@ surrogates, and recurse without a limit; the hooks and checks here refuse these.
 """
 
 import json
-import re
 from collections import Counter
 from collections.abc import Callable
 from itertools import accumulate
@@ -24,7 +23,6 @@ MAX_INTEGER: Final = 2**53 - 1  # a reader that uses doubles would see a larger 
 _WHITESPACE: Final = " \t\n\r"
 _DEPTH_CHANGE: Callable[[int], int] = {ord("["): 1, ord("{"): 1, ord("]"): -1, ord("}"): -1}.__getitem__
 _NOT_STRUCTURE: Final = bytes(byte for byte in range(256) if byte not in b"[]{},")
-_BEYOND_BASIC_PLANE: Final = re.compile("[\U00010000-\U0010ffff]")
 _TOO_MANY_VALUES: Final = f"the document has more than {MAX_VALUES} values"
 
 
@@ -46,9 +44,9 @@ def read_json(data: bytes, *, max_bytes: int = DEFAULT_MAX_BYTES) -> JsonValue:
         ) from None
     if text[end:].strip(_WHITESPACE):
         raise FormatError(f"{quoted(text[end:])} follows the document")
-    plain = text.isascii() and "\\u" not in text
+    may_have_surrogate = "\\ud" in text or "\\uD" in text
     del text  # it may take four times the bytes of the document, and a check may take as much again
-    if not plain:
+    if may_have_surrogate:
         _check_texts(value)
     return value  # type: ignore[no-any-return]  # raw_decode is typed Any; the hooks leave only JsonValue
 
@@ -67,22 +65,7 @@ def write_json(value: JsonValue) -> bytes:
 
 def canonical_json(value: JsonValue) -> bytes:
     """Return the canonical bytes of a value that is known to be strict JSON."""
-    text = _ENCODER.encode(value)
-    if not text.isascii() and _BEYOND_BASIC_PLANE.search(text):
-        text = _UNSORTED_ENCODER.encode(_sort_keys(value))
-    return text.encode()
-
-
-def _sort_keys(value: JsonValue) -> JsonValue:
-    """Sort keys by UTF-16 units (RFC 8785, section 3.2.3), unlike Python's order beyond U+FFFF."""
-    match value:
-        case list():
-            return [_sort_keys(item) for item in value]
-        case dict():
-            keys = sorted(value, key=lambda key: key.encode("utf-16-be"))
-            return {key: _sort_keys(value[key]) for key in keys}
-        case _:
-            return value
+    return _ENCODER.encode(value).encode()
 
 
 def _check_structure(data: bytes) -> None:
@@ -113,8 +96,7 @@ def _check_texts(value: JsonValue) -> None:
             for item in value:
                 _check_texts(item)
         case dict():
-            for key, item in value.items():
-                _check_texts(key)
+            for item in value.values():
                 _check_texts(item)
 
 
@@ -130,6 +112,8 @@ def _read_object(pairs: list[tuple[str, JsonValue]]) -> dict[str, JsonValue]:
     if len(fields) != len(pairs):
         twice = next(key for key, count in Counter(key for key, _ in pairs).items() if count > 1)
         raise FormatError(f"an object has the field {quoted(twice)} twice")
+    if not "".join(fields).isascii():  # RFC 8785 sorts others by UTF-16, which few languages do by themselves
+        raise FormatError("an object has a field whose name is not ASCII")
     return fields
 
 
@@ -147,7 +131,6 @@ def _refuse_number(number: str) -> NoReturn:
 
 
 _ENCODER: Final = json.JSONEncoder(ensure_ascii=False, sort_keys=True, separators=(",", ":"))
-_UNSORTED_ENCODER: Final = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"))
 _DECODER: Final = json.JSONDecoder(
     object_pairs_hook=_read_object,
     parse_int=_read_integer,

@@ -76,7 +76,9 @@ REFUSED = [
     ("a lone low surrogate", b'"\\udfff"', "surrogate"),
     ("a pair the wrong way round", b'"\\ude00\\ud83d"', "surrogate"),
     ("a lone surrogate before a letter", b'"\\ud83dx"', "surrogate"),
-    ("a lone surrogate in a key", b'{"\\udead": 1}', "surrogate"),
+    ("a lone surrogate in a key", b'{"\\udead": 1}', "not ASCII"),
+    ("a key that is not ASCII", '{"a": 1, "\xe9": 1}'.encode(), "not ASCII"),
+    ("a lone surrogate in capitals", b'"\\uDEAD"', "surrogate"),
     ("a lone surrogate deep in a list", b'{"a": [1, [true, "\\ud800"]]}', "surrogate"),
     ("a byte order mark", b"\xef\xbb\xbf{}", "byte order mark"),
     ("UTF-16 with its mark", "{}".encode("utf-16"), "not UTF-8"),
@@ -148,7 +150,7 @@ def test_a_document_of_exactly_the_allowed_size_is_read() -> None:
 
 
 def test_reading_the_deepest_document_needs_little_of_the_stack() -> None:
-    document = b'{"e\\u00e9":' * MAX_DEPTH + b'"\\u00e9"' + b"}" * MAX_DEPTH
+    document = b'{"e":' * MAX_DEPTH + b'"\\ud83d\\ude00"' + b"}" * MAX_DEPTH
     limit = sys.getrecursionlimit()
     depth, frame = 0, sys._getframe()
     while frame.f_back is not None:

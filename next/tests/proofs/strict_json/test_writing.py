@@ -12,9 +12,10 @@ from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue, read_
 from tests.stage.table import for_each_row
 
 texts = st.text(st.characters(exclude_categories=["Cs"]), max_size=12)
+names = st.text(st.characters(codec="ascii"), max_size=4)
 values: st.SearchStrategy[JsonValue] = st.recursive(
     st.none() | st.booleans() | st.integers(-MAX_INTEGER, MAX_INTEGER) | texts,
-    lambda inner: st.lists(inner, max_size=4) | st.dictionaries(texts, inner, max_size=4),
+    lambda inner: st.lists(inner, max_size=4) | st.dictionaries(names, inner, max_size=4),
     max_leaves=20,
 )
 
@@ -34,23 +35,6 @@ def test_control_characters_are_written_in_the_short_way_where_there_is_one() ->
 
 
 @pytest.mark.slow
-@given(
-    st.recursive(
-        st.sampled_from(["a", "\ue000", "\uffee", "\U0001f600", "\U0010ffff"]),
-        lambda inner: (
-            st.lists(inner, max_size=3)
-            | st.dictionaries(st.text("a\ue000\uffee\U0001f600\U0010ffff", max_size=3), inner, max_size=5)
-        ),
-    )
-)
-def test_the_bytes_are_canonical_where_code_points_and_utf_16_sort_otherwise(value: JsonValue) -> None:
-    assert write_json(value) == rfc8785.dumps(value)
-
-
-def test_keys_sort_by_utf_16_and_not_by_code_point() -> None:
-    assert write_json({"\uff21": 1, "\U0001f600": 2, "a": 3}) == '{"a":3,"\U0001f600":2,"\uff21":1}'.encode()
-
-
 CANNOT_BE_WRITTEN: list[tuple[str, object]] = [
     ("a fraction", 1.5),
     ("a whole number that is a float", {"a": 1.0}),
@@ -61,7 +45,7 @@ CANNOT_BE_WRITTEN: list[tuple[str, object]] = [
     ("a number as key", {1: "a"}),
     ("None as key", {None: "a"}),
     ("a tuple, which would come back as a list", (1, 2)),
-    ("a number as key beside a text of two units", {1: "\U0001f600"}),
+    ("a key that is not ASCII", {"\xe9": 1}),
     ("numbers as keys that cannot be sorted with texts", {1: "a", "b": 2}),
 ]
 
