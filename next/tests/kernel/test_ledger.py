@@ -59,6 +59,7 @@ def answer_to(ledger: Ledger, entry: Entry, at: datetime = EXPIRY) -> str:
     "case, entry, expected",
     [
         ("a policy", adoption(FIRST), OK),
+        ("that revokes a key", adoption(FIRST.next(FOUNDERS, revoked_keys=revoked_keys("old"))), OK),
         ("with the outcomes that it has seen", adoption(HEIR, OLD, REVOKED), OK),
         ("with fewer", adoption(HEIR, OLD), OUTCOMES),
         ("with more", adoption(HEIR, OLD, REVOKED, NEW), OUTCOMES),

@@ -27,6 +27,7 @@ NAMESAKES: Final = tuple(Witness(name="acme.example/w", key=key(each)) for each 
         ("a role twice", rule("release", (need("a"), need("a", 2)), "a"), INVALID),
         ("the requester alone", rule("release", ONE, "a", requester_counts=True), INVALID),
         ("the requester and one more", rule("release", (need("a", 2),), "a", requester_counts=True), OK),
+        ("the requester and two more", rule("release", (need("a", 3),), "a", requester_counts=True), OK),
         ("one seat holds", rule("hold", ONE, "a", requester_counts=False), INVALID),
         ("one seat breaks glass", rule("break-glass", ONE, "a", requester_counts=False), INVALID),
         ("a release that ends", rule("release", TWO, "a", lasts=DAY), INVALID),

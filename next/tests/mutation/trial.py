@@ -23,6 +23,9 @@ from types import CodeType, SimpleNamespace
 from typing import Final
 from unittest.mock import patch
 
+import pytest
+
+from quorumseal.refusal import Refusal
 from tests.mutation.mutants import Mutant, find_mutants
 
 PROJECT: Final = Path(__file__).parents[2]
@@ -32,11 +35,14 @@ MIN_KILLED, MIN_KILLED_OF_SAMPLE = 0.95, 0.85
 
 
 class Fate(IntEnum):
-    """As an exit code.  Only a test that fails has killed."""
+    """As an exit code."""
 
     SURVIVED = 0
     KILLED = 10
-    FAILED_AT_IMPORT = 11
+    """A test got another answer than it expects."""
+    CRASHED = 11
+    """A test met an exception that is no refusal.  That kills, too, but says less about the test."""
+    FAILED_AT_IMPORT = 12
     TIMED_OUT = -signal.SIGPROF
 
 
@@ -52,8 +58,10 @@ def run_tests(module: Path) -> Fate:
             is_table = "subtests" in inspect.signature(test).parameters
             try:
                 test(SimpleNamespace(test=nullcontext)) if is_table else test()
-            except BaseException:  # pytest's own failures are no Exceptions
+            except (AssertionError, Refusal, pytest.fail.Exception):
                 return Fate.KILLED
+            except Exception:
+                return Fate.CRASHED
     return Fate.SURVIVED
 
 
@@ -103,10 +111,10 @@ def main() -> int:
     for module, mutant in chosen:
         fate = try_in_child(module, trees[module], mutant)
         fates[fate] += 1
-        if fate is not Fate.KILLED:
+        if fate not in (Fate.KILLED, Fate.CRASHED):
             print(f"{fate.name.lower()} {module.name}:{mutant}", flush=True)
 
-    killed = fates[Fate.KILLED] / max(1, len(chosen) - fates[Fate.FAILED_AT_IMPORT])
+    killed = (fates[Fate.KILLED] + fates[Fate.CRASHED]) / max(1, len(chosen) - fates[Fate.FAILED_AT_IMPORT])
     print(
         f"{len(chosen)} of {len(found)} mutants:",
         ", ".join(f"{fates[each]} {each.name.lower()}" for each in Fate),

@@ -1,0 +1,27 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A mutator that finds too little, or plants nothing, would make any tests look good or bad."""
+
+import ast
+
+from tests.mutation.mutants import find_mutants
+from tests.stage.table import for_each_row
+
+
+@for_each_row(
+    "source, expected",
+    [
+        ("LIMIT = 8", {"LIMIT = 9", "LIMIT = 7"}),
+        ("x = a < b", {"x = a <= b", "x = a >= b"}),
+        ("x = a & b", {"x = a | b", "x = a", "x = b"}),
+        ("x = not any(a)", {"x = any(a)", "x = not all(a)"}),
+        ("require(a, 'code', b=b)", {"pass", "require(a, 'code')", "require(a, 'codex', b=b)"}),
+        ("x: Some[a | b, Between(1)]", {"x: Some[a | b, Between(2)]", "x: Some[a | b, Between(0)]"}),
+        ("'A docstring.'", set()),
+    ],
+)
+def test_each_mutant_changes_one_place_that_runs(source: str, expected: set[str]) -> None:
+    planted = set()
+    for index, _ in enumerate(find_mutants(ast.parse(source))):
+        tree = ast.parse(source)
+        planted.add(ast.unparse(list(find_mutants(tree))[index].plant(tree)))
+    assert planted == expected
