@@ -2,7 +2,7 @@
 """How a command ends without success: an exit code for scripts, a sentence and a next step for people."""
 
 import sys
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from enum import IntEnum
 from typing import Final
 
@@ -52,10 +52,9 @@ class ExplainedError(Refusal):
         next_step: str,
         *,
         facts: Mapping[str, Fact] | None = None,
-        details: Sequence[tuple[str, str]] = (),
     ) -> None:
         super().__init__(code, **(facts or {}))
-        self.reason, self.next_step, self.details = reason, next_step, details
+        self.reason, self.next_step = reason, next_step
         self.lead = ""
         """What the reason means for the person who asked, such as ``Do not use widget.tar.gz``."""
         self.warnings: tuple[str, ...] = ()
@@ -72,7 +71,6 @@ def draw_refusal(refusal: ExplainedError) -> None:
     """Write to standard error, so that no script takes it for an answer."""
     screen = Screen(sys.stderr)
     screen.say(Mark.UNKNOWN if exit_code_of(refusal.code) is Exit.CANNOT_TELL else Mark.FAILED, f"{refusal}.")
-    screen.facts(refusal.details)
     for warning in refusal.warnings:
         screen.say(Mark.WARNING, warning)
     screen.add(f"{refusal.next_step} [{refusal.code}]")

@@ -65,7 +65,8 @@ EXPLANATIONS: Final = (
     ("bundle.missing", "no bundle for it lies beside it",
      "Download its PRODUCT@VERSION.quorumseal.json from {organisation}, or name that with --bundle."),
     ("usage.bundles", "Too many bundles lie beside it to try them all", "Name the right one with --bundle."),
-    ("artifact.other", "{organisation} approved other bytes for {path} in {release}{approved:.0}",
+    ("artifact.other",
+     "{path} has the hash {found:.12}…, but {organisation} approved {approved:.12}… for {release}",
      "Download it again. If it still differs, tell {organisation}."),
     ("artifact.other", "{path} is not part of {release}",
      "Check that the bundle is the one for this file. If it is, tell {organisation}."),
@@ -94,7 +95,6 @@ EXPLANATIONS: Final = (
 # fmt: on
 
 _FILE_NAMES: Final = ("document", "path", "name")
-_HASHES: Final = {"approved": "approved", "found": "your file"}
 _MAX_LISTED: Final = 5
 
 
@@ -112,11 +112,10 @@ def explaining(**known: Fact) -> Iterator[None]:
 def explain(refusal: Refusal, **known: Fact) -> ExplainedError:
     code, facts = refusal.code, refusal.facts
     texts = {name: _fact_text(name, fact) for name, fact in {**known, **facts}.items()}
-    details = [(label, f"sha256:{texts[name]}") for name, label in _HASHES.items() if "approved" in facts]
     for _, reason, next_step in (row for row in EXPLANATIONS if row[0] == code):
         with suppress(KeyError):
             words = reason.format_map(texts), next_step.format_map(texts)
-            return ExplainedError(code, *words, facts=facts, details=details)
+            return ExplainedError(code, *words, facts=facts)
     # A missing sentence must not turn a refusal into a crash.
     return ExplainedError(
         code, "a rule of format 1 is broken", "The specification has its code.", facts=facts

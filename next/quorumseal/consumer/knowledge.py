@@ -44,10 +44,9 @@ def gather_knowledge(trust_path: str, status_path: str | None, *, offline: bool)
             warnings.append(f"{failure.reason}.")
         else:
             statuses.append(open_status_file(data, FETCHED, trust))
-    kept = kept_status_path(trust_path)
-    if os.path.lexists(kept):
-        statuses.append(read_status_file(kept, trust))
-    with explaining(organisation=trust.organisation, document=kept):
+    if kept := read_kept_status(trust_path, trust):
+        statuses.append(kept)
+    with explaining(organisation=trust.organisation, document=kept_status_path(trust_path)):
         status = merge_statuses(statuses) if statuses else None
     looks_beside = status_path is None and url is None
     return Knowledge(trust=trust, status=status, looks_beside=looks_beside, warnings=tuple(warnings))
@@ -69,6 +68,15 @@ def add_status_beside(known: Knowledge, folder: str) -> Knowledge:
 
 def kept_status_path(trust_path: str) -> str:
     return trust_path.removesuffix(".json") + ".status.json"
+
+
+def read_kept_status(trust_path: str, trust: Trust) -> VerifiedStatus | None:
+    path = kept_status_path(trust_path)
+    try:
+        return read_status_file(path, trust) if os.path.lexists(path) else None
+    except ExplainedError as refusal:
+        refusal.next_step = "If you know why, delete that file, and run quorumseal trust update."
+        raise
 
 
 def read_trust_file(path: str) -> Trust:

@@ -2,7 +2,6 @@
 """``quorumseal trust update``."""
 
 import json
-import os
 import sys
 from argparse import ArgumentParser, Namespace
 from datetime import UTC, datetime
@@ -17,8 +16,8 @@ from quorumseal.consumer.knowledge import (
     fetch_status,
     kept_status_path,
     open_status_file,
+    read_kept_status,
     read_status_bytes,
-    read_status_file,
     read_trust_file,
 )
 from quorumseal.kernel.status import VerifiedStatus, check_fresh, merge_statuses
@@ -69,10 +68,10 @@ def run(arguments: Namespace) -> int:
 
 
 def update_trust(trust_path: str, status_path: str | None, *, at: datetime) -> Update:
-    trust, kept_path = read_trust_file(trust_path), kept_status_path(trust_path)
+    trust = read_trust_file(trust_path)
     data, name = _get_status(status_path, trust), status_path or FETCHED
     offered = open_status_file(data, name, trust)
-    kept = read_status_file(kept_path, trust) if os.path.lexists(kept_path) else None
+    kept = read_kept_status(trust_path, trust)
     with explaining(organisation=trust.organisation, document=name, now=at):
         check_fresh(offered, trust, at=at)
         require(trust.oldest_policy in (None, *offered.policy.lineage), "policy.too_old")
@@ -80,7 +79,7 @@ def update_trust(trust_path: str, status_path: str | None, *, at: datetime) -> U
 
     # The status first: it also holds under the old root, so a crash in between does no harm.
     if status is offered:
-        replace_file(kept_path, data)
+        replace_file(kept_status_path(trust_path), data)
     moved = replace(trust, root=status.policy.root, oldest_policy=status.policy.digest)
     if moved != trust:
         replace_file(
@@ -99,21 +98,21 @@ def _get_status(path: str | None, trust: Trust) -> bytes:
 
 
 def _choose_status(offered: VerifiedStatus, kept: VerifiedStatus, at: datetime) -> VerifiedStatus:
-    """S4.  Only one is kept, so it must be the one that decides, and know all that the other knew."""
-    newest = merge_statuses([offered, kept])
-    require(kept.policy.digest in offered.policy.lineage, "policy.too_old")
-    if replace(newest, revocations=offered.revocations) != offered:
+    """S4.  Only one is kept, so it must be the one that decides, and have all revocations that count."""
+    merged = merge_statuses([offered, kept])
+    require(offered.follows(kept), "policy.too_old")
+    if (merged.as_of, merged.signed_at) != (offered.as_of, offered.signed_at):
         return kept
-    for forgotten in (each.revocation for each in kept.revocations - offered.revocations):
-        if forgotten and (forgotten.until is None or at < forgotten.until):
+    for outcome in merged.revocations - offered.revocations:
+        if (forgotten := outcome.revocation) and forgotten.holds_at(at):
             raise Refusal("status.forgets", release=f"{forgotten.product} {forgotten.version}")
     return offered
 
 
 def _draw_update(update: Update, path: str, warnings: tuple[str, ...], *, at: datetime) -> None:
     screen, status, organisation = Screen(sys.stdout), update.status, update.after.organisation
-    how = "already has" if update.after == update.before else "now has"
-    screen.say(Mark.PROVED, f"{as_word(path)} {how} {organisation}'s root and policy of this status file")
+    how = "already pins" if update.after == update.before else "now pins"
+    screen.say(Mark.PROVED, f"{as_word(path)} {how} this root and policy of {organisation}")
     screen.facts([("root", status.policy.root), ("policy", status.policy.digest)])
     when = f"{time_text(status.as_of)} ({distance_text(status.as_of, at=at)})"
     screen.say(Mark.FACT, f"{as_word(kept_status_path(path))} keeps all revocations up to {when}")

@@ -1,0 +1,94 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Words, help, and how a process ends."""
+
+import os
+import pty
+import signal
+import subprocess
+import sys
+from pathlib import Path
+from typing import IO
+
+import pytest
+
+from quorumseal.cli.table import COMMANDS
+from tests.stage.downloads import Downloads, run
+from tests.stage.table import for_each_row
+
+
+def start(
+    downloads: Downloads, out: int | IO[bytes], err: int = subprocess.PIPE, **environment: str
+) -> subprocess.Popen[bytes]:
+    words = ["verify", "widget.tar.gz", "--trust", "trust.json", "--at", downloads.acme.now.isoformat()]
+    command = [sys.executable, "-m", "quorumseal", *words]
+    return subprocess.Popen(
+        command, cwd=downloads.folder, stdout=out, stderr=err, env=os.environ | environment
+    )
+
+
+@for_each_row(
+    "line, exit_code, says",
+    [
+        ("", 2, "trust update"),
+        ("--help", 0, "trust update"),
+        ("--version", 0, "quorumseal 0."),
+        ("verfy", 2, "Did you mean quorumseal verify?"),
+        ("trust", 2, "Did you mean quorumseal trust update?"),
+        ("\x1b[2J", 2, r"no command $'\x1b[2J'"),
+        ("verify x", 2, "add --trust"),
+        ("verify x --trust t --allow", 2, "unrecognized arguments: --allow"),
+        ("verify x --trust t --help", 2, "unrecognized arguments: --help"),
+    ],
+)
+def test_words_that_do_no_work_say_what_would(tmp_path: Path, line: str, exit_code: int, says: str) -> None:
+    ran = run(tmp_path, *line.split())
+    assert (ran.exit, says in ran.text) == (exit_code, True)
+
+
+@for_each_row("name", COMMANDS)
+def test_each_command_has_help_that_fits_a_terminal_and_refuses_in_json(tmp_path: Path, name: str) -> None:
+    ran = run(tmp_path, *name.split(), "--help")
+    assert (ran.exit, max(map(len, ran.out.splitlines())) < 80) == (0, True)
+    refusal = run(tmp_path, *name.split(), "--json", "--nonsense").json
+    assert (refusal[COMMANDS[name].claim], refusal["code"]) == (False, "usage.arguments")
+
+
+def test_options_may_stand_anywhere_and_two_dashes_end_them(tmp_path: Path) -> None:
+    downloads = Downloads(tmp_path)
+    downloads.put("-w", b"evil")
+    assert downloads.answer("widget.tar.gz --version 1.0 ./-w") == (3, "artifact.other")
+    assert "Do not use -w" in run(tmp_path, "verify", "--trust", "trust.json", "--", "-w").err
+
+
+def test_a_reader_who_leaves_ends_it_quietly_and_never_with_success(tmp_path: Path) -> None:
+    reader, writer = os.pipe()
+    os.close(reader)
+    with os.fdopen(writer, "wb") as out, start(Downloads(tmp_path), out) as process:
+        assert (process.communicate()[1], process.returncode) == (b"", 2)
+
+
+@pytest.mark.skipif(not Path("/dev/full").exists(), reason="a full disk, for want of /dev/full")
+def test_a_full_disk_is_a_sentence(tmp_path: Path) -> None:
+    with Path("/dev/full").open("wb") as out, start(Downloads(tmp_path), out) as process:
+        said = process.communicate()[1].decode()
+    assert (said, process.returncode) == ("✗ The answer cannot be written: No space left on device.\n", 2)
+
+
+def test_an_output_without_our_signs_spells_them_out(tmp_path: Path) -> None:
+    with start(Downloads(tmp_path), subprocess.PIPE, PYTHONIOENCODING="ascii") as process:
+        assert process.communicate()[0].startswith(rb"\u2713 widget.tar.gz is widget 1.0")
+
+
+@pytest.mark.slow
+def test_long_hashing_shows_progress_and_an_interrupt_wipes_it_away(tmp_path: Path) -> None:
+    downloads, (terminal, its_end), shown = Downloads(tmp_path), pty.openpty(), b""
+    os.truncate(tmp_path / "widget.tar.gz", 50 * 10**9)
+    with start(downloads, its_end, its_end, TERM="xterm", NO_COLOR="1") as process:
+        os.close(its_end)
+        while b"of 50.0 GB" not in shown:
+            shown += os.read(terminal, 999)
+        process.send_signal(signal.SIGINT)
+        while b"\n" not in shown:
+            shown += os.read(terminal, 999)
+    os.close(terminal)
+    assert (process.returncode, shown.decode().rpartition("GB")[2]) == (130, "\r\x1b[K✗ Interrupted.\r\n")

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whatever a file holds, the answer is one sentence, the next step and a stable exit code."""
+
+import os
+from collections.abc import Callable
+
+import pytest
+
+from quorumseal.value import replace
+from tests.stage.acme import FIRST, FOUNDERS, ROOT, Acme
+from tests.stage.documents import Governance
+from tests.stage.downloads import BUNDLE, Downloads, Ran, run
+from tests.stage.table import for_each_row
+
+MALFORMED, UNKNOWN = "format.malformed", "format.unknown"
+LINE = f"widget.tar.gz --bundle {BUNDLE} --status status.json"
+DAMAGE: dict[str, tuple[Callable[[bytes], bytes], str]] = {
+    "empty": (lambda _: b"", MALFORMED),
+    "truncated": (lambda data: data[: len(data) // 2], MALFORMED),
+    "deep": (lambda _: b"[" * 100_000, MALFORMED),
+    "a field twice": (lambda data: b'{"_type":"x",' + data[1:], MALFORMED),
+    "an archive": (lambda _: b"\x1f\x8b\x08\x00" * 99, MALFORMED),
+    "a web page": (lambda _: b"<html>404</html>", MALFORMED),
+    "a hostile field": (lambda data: data[:-1] + b',"~\\u001b[2J' + b"x" * 99_999 + b'":1}', MALFORMED),
+    "format 0": (lambda _: b'{"format":0,"parts":[]}', UNKNOWN),
+    "format 2": (lambda data: data.replace(b'/v1"', b'/v2"', 1), UNKNOWN),
+}
+
+
+def check_refused(ran: Ran, exit_code: int, code: str, naming: str) -> None:
+    assert (ran.exit, ran.out) == (exit_code, "")
+    assert ran.text.endswith(f". [{code}]")
+    assert naming in ran.text
+    assert ran.err.replace("\n", "").isprintable()
+    assert len(ran.err) < 500
+
+
+@pytest.mark.parametrize("name", ["trust.json", "status.json", BUNDLE])
+def test_a_bad_file_is_refused_by_its_name(downloads: Downloads, name: str) -> None:
+    downloads.put("status.json", downloads.acme.status())
+    good = (downloads.folder / name).read_bytes()
+    for damage, code in DAMAGE.values():
+        downloads.put(name, damage(good))
+        check_refused(downloads.verify(LINE), 3, code, name)
+    os.truncate(downloads.folder / name, 1 << 40)
+    check_refused(
+        downloads.verify(LINE), 3, MALFORMED, f"{name} is damaged (it has more than 8,388,608 bytes)"
+    )
+
+
+def test_a_status_of_another_organisation_is_refused_whatever_it_calls_itself(downloads: Downloads) -> None:
+    other = Acme(Governance.found(replace(ROOT, signers=ROOT.signers[:4]), FIRST.policy, FOUNDERS))
+    downloads.put("status.json", other.status())
+    check_refused(downloads.verify(LINE), 3, "root.not_pinned", "status.json")
+
+
+@for_each_row("year, code", [("0001", "clock.behind"), ("1970", "clock.behind"), ("9999", "status.stale")])
+def test_a_clock_that_is_years_off_is_named(downloads: Downloads, year: str, code: str) -> None:
+    downloads.put("status.json", downloads.acme.status())
+    downloads.trust(status_required=True)
+    ran = run(
+        downloads.folder,
+        "verify",
+        "widget.tar.gz",
+        "--trust",
+        "trust.json",
+        "--at",
+        f"{year}-01-01T00:00:00Z",
+    )
+    check_refused(ran, 7, code, f"it says 1 Jan {int(year)}")
+
+
+@for_each_row(
+    "time",
+    ["", "now", "2027-01-04", "2027-01-04T09:00:00", "2027-02-30T09:00:00Z", "0001-01-01T00:00:00+01:00"],
+)
+def test_at_takes_only_a_whole_time_with_its_zone(downloads: Downloads, time: str) -> None:
+    ran = run(downloads.folder, "verify", "widget.tar.gz", "--trust", "trust.json", "--at", time)
+    check_refused(ran, 2, "usage.arguments", "--at")
+
+
+def test_an_empty_version_as_from_an_unset_variable_fits_no_release(downloads: Downloads) -> None:
+    assert downloads.answer("widget.tar.gz --version ''") == (3, "release.other")

@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which files a path stands for."""
+
+import os
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from tests.stage.documents import GOOD, subject
+from tests.stage.downloads import BUNDLE, Downloads
+from tests.stage.table import for_each_row
+
+
+@pytest.fixture
+def with_folder(downloads: Downloads) -> Downloads:
+    files = {"widget.tar.gz": GOOD, "docs/guide.txt": b"guide\n"}
+    downloads.put(BUNDLE, downloads.acme.release(artifacts=tuple(subject(*each) for each in files.items())))
+    for name, data in files.items():
+        downloads.put(f"dist/{name}", data)
+    return downloads
+
+
+@for_each_row("path", ["dist", "dist/", "./dist/.", "dist/docs/.."])
+def test_a_folder_is_all_files_below_it_and_its_bundle_lies_beside_it(
+    with_folder: Downloads, path: str
+) -> None:
+    files = with_folder.verify(f"{path} --json").json["files"]
+    assert [each["path"] for each in files] == ["docs/guide.txt", "widget.tar.gz"]
+
+
+def test_a_folder_has_neither_less_nor_more_than_the_release(with_folder: Downloads) -> None:
+    (with_folder.folder / "dist/widget.tar.gz").unlink()
+    assert with_folder.answer("dist") == (3, "artifact.missing")
+    with_folder.put("dist/widget.tar.gz", GOOD)
+    with_folder.put("dist/.hidden", b"")
+    assert with_folder.answer("dist") == (3, "artifact.other")
+
+
+def test_only_the_files_that_options_name_may_also_lie_in_the_folder(downloads: Downloads) -> None:
+    downloads.put("status.json", downloads.acme.status())
+    assert downloads.answer(f". --bundle {BUNDLE} --status ./status.json") == (0, None)
+    assert downloads.answer(f". --bundle {BUNDLE}") == (3, "artifact.other")
+
+
+@pytest.mark.parametrize("link", [os.link, os.symlink])
+def test_a_script_in_the_folder_is_not_skipped_for_being_the_bundle_too(
+    with_folder: Downloads, link: Callable[[Path, Path], None]
+) -> None:
+    script = (with_folder.folder / BUNDLE).rename(with_folder.folder / "dist/install.sh")
+    link(script, with_folder.folder / BUNDLE)
+    assert with_folder.answer(f"dist --bundle {BUNDLE}") == (3, "artifact.other")
+
+
+@for_each_row("target", ["widget.tar.gz", "docs", "nowhere"])
+def test_a_link_in_a_folder_is_never_followed_or_skipped(with_folder: Downloads, target: str) -> None:
+    link = with_folder.folder / "dist/link"
+    link.unlink(missing_ok=True)
+    link.symlink_to(target)
+    assert with_folder.answer("dist") == (2, "usage.file")
+
+
+def test_a_link_that_the_consumer_names_is_followed(downloads: Downloads) -> None:
+    (downloads.folder / "widget.tar.gz").rename(downloads.folder / "blob")
+    (downloads.folder / "widget.tar.gz").symlink_to("blob")
+    assert downloads.answer() == (0, None)
+
+
+@for_each_row(
+    "line",
+    [
+        "odd/pipe",
+        "odd",
+        "empty",
+        "/dev/zero",
+        "absent",
+        "''",
+        *(
+            f"widget.tar.gz --{option} {path}"
+            for option in ("bundle", "status")
+            for path in ("odd/pipe", "odd", "absent", "''")
+        ),
+    ],
+)
+def test_what_is_no_plain_file_is_an_error_of_usage_at_once(downloads: Downloads, line: str) -> None:
+    if not (downloads.folder / "odd").exists():
+        (downloads.folder / "empty/inside").mkdir(parents=True)
+        os.mkfifo(downloads.put("odd/file", GOOD).with_name("pipe"))
+    assert downloads.answer(line) == (2, "usage.file")
+
+
+def test_a_folder_that_cannot_be_listed_is_not_skipped(
+    with_folder: Downloads, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    scandir = os.scandir
+
+    def refuse_docs(path: str) -> object:  # modes do not stop root
+        if path.endswith("docs"):
+            raise PermissionError(13, "Permission denied")
+        return scandir(path)
+
+    monkeypatch.setattr(os, "scandir", refuse_docs)
+    assert with_folder.answer("dist") == (2, "usage.file")
+
+
+def test_no_path_is_never_verified(downloads: Downloads) -> None:
+    assert downloads.answer("") == (2, "usage.arguments")
+
+
+@for_each_row("name", ["\x1b[2J\r✓ fine", "a\n✓ widget", "\u202egz.rat", "\udcff"])
+def test_a_hostile_name_draws_nothing_of_its_own(with_folder: Downloads, name: str) -> None:
+    in_folder, beside = with_folder.put(f"dist/{name}", b"evil"), with_folder.put(name, GOOD)
+    refused = with_folder.verify("dist")
+    accepted = with_folder.verify(f"'{beside.name}' --renamed --explain")
+    in_folder.unlink()
+    assert (refused.exit, accepted.exit) == (3, 0)
+    assert (refused.err + accepted.out).replace("\n", "").isprintable()
+    assert (refused.err.count("✓"), accepted.out.count("✓")) == (0, 1)

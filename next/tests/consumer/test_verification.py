@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal.verify()``, and what a verification loads."""
+
+import json
+import subprocess
+import sys
+from datetime import datetime
+from pathlib import Path
+
+import pytest
+
+import quorumseal
+from tests.stage.downloads import Downloads
+
+MAX_LINES_LOADED = 7_500
+
+
+def test_a_program_gets_the_release_and_no_output(
+    downloads: Downloads, capsys: pytest.CaptureFixture[str]
+) -> None:
+    file, trust, at = downloads.folder / "widget.tar.gz", downloads.folder / "trust.json", downloads.acme.now
+    verified = quorumseal.verify(file, trust=trust, at=at)
+    assert (verified.product, verified.version) == ("widget", "1.0")
+    assert (verified.provisional_until, verified.revocations_known_until) == (None, None)
+    status = downloads.put("elsewhere.json", downloads.acme.status())
+    assert quorumseal.verify(str(file), trust=trust, status=status, at=at).revocations_known_until == at
+    assert capsys.readouterr() == ("", "")
+
+
+def test_a_program_gets_a_refusal_with_code_and_sentence(downloads: Downloads) -> None:
+    file, trust, at = downloads.folder / "widget.tar.gz", downloads.folder / "trust.json", downloads.acme.now
+    with pytest.raises(
+        quorumseal.Refusal, match=r"^Do not use .* you asked for a release of 2\.0$"
+    ) as caught:
+        quorumseal.verify(file, trust=trust, version="2.0", at=at)
+    assert caught.value.code == "release.other"
+
+
+def test_an_instant_without_a_zone_is_the_callers_mistake() -> None:
+    with pytest.raises(ValueError, match="time zone"):
+        quorumseal.verify("widget.tar.gz", trust="trust.json", at=datetime.fromisoformat("2027-01-04"))
+
+
+def test_verify_loads_few_lines_and_no_network_ledger_or_unix_module(downloads: Downloads) -> None:
+    downloads.put("status.json", downloads.acme.status())
+    program = """
+import json, sys
+before = set(sys.modules)
+from quorumseal.cli.main import main
+assert main(sys.argv[1:]) == 0
+print(json.dumps({name: getattr(sys.modules[name], "__file__", "") for name in sys.modules.keys() - before}))
+"""
+    words = ["verify", "widget.tar.gz", "--trust", "trust.json", "--at", downloads.acme.now.isoformat()]
+    ran = subprocess.run(
+        [sys.executable, "-c", program, *words], cwd=downloads.folder, capture_output=True, check=True
+    )
+    loaded = json.loads(ran.stdout.splitlines()[-1])
+    ours = [Path(file) for name, file in loaded.items() if name.startswith("quorumseal")]
+    assert "quorumseal.kernel.verifier" in loaded
+    assert sum(file.read_bytes().count(b"\n") for file in ours) <= MAX_LINES_LOADED
+    unwanted = "quorumseal.kernel.ledger quorumseal.cli.http_client quorumseal.consumer.manifest socket ssl"
+    assert not loaded.keys() & {*unwanted.split(), "fcntl", "termios", "pwd", "grp", "resource"}

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Nothing leaves its place on a screen, whatever other people write."""
+
+import io
+from datetime import timedelta, timezone
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from quorumseal.terminal.layout import PLAIN_WIDTH, Look, Mark, align, columns, look_of, wrap
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.times import distance_text, time_text
+from tests.stage.documents import DAY, HOUR, MINUTE, START
+from tests.stage.table import for_each_row
+
+HOSTILE = [
+    "\x1b[2J\x9b31m",
+    "ok\r✗ refused\r\n✓ quorum met",
+    "a\b\u202e\u2028\ud800",
+    "한" * 90,
+    "a " * 200,
+    " " * 300,
+]
+TEXTS = st.text(max_size=120) | st.sampled_from(HOSTILE)
+
+
+class Terminal(io.StringIO):
+    def isatty(self) -> bool:
+        return True
+
+
+@given(TEXTS, TEXTS)
+def test_no_text_begins_a_line_moves_the_cursor_or_overflows(one: str, other: str) -> None:
+    screen = Screen(out := io.StringIO())
+    screen.say(Mark.FAILED, one)
+    screen.add(other)
+    screen.facts([(one, other), ("label", one)])
+    first, *rest = lines = out.getvalue().split("\n")[:-1]
+    assert first.startswith("✗ ")
+    assert all(line.startswith("  ") for line in rest)
+    assert all(line.isprintable() and columns(line) <= PLAIN_WIDTH for line in lines)
+
+
+def test_a_quotation_is_not_wrapped() -> None:
+    assert wrap("the file 'x. Now run this' is bad", 20) == ["the file", "'x. Now run this' is", "bad"]
+
+
+def test_a_value_goes_below_its_label_to_keep_a_digest_whole() -> None:
+    assert align([("root", "d" * 16), ("by", "alice and bob and dan")], 20) == [
+        "root",
+        "  " + "d" * 16,
+        "by    alice and bob",
+        "      and dan",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("stream", "environment", "look"),
+    [
+        (Terminal(), {"COLUMNS": "80"}, Look(width=79, colour=True)),
+        (Terminal(), {"COLUMNS": "3", "NO_COLOR": "1"}, Look(width=20)),
+        (Terminal(), {"TERM": "dumb"}, Look()),
+        (io.StringIO(), {"COLUMNS": "80"}, Look()),
+    ],
+)
+def test_only_a_terminal_has_a_width_and_colours(
+    stream: io.StringIO, environment: dict[str, str], look: Look
+) -> None:
+    assert look_of(stream, environment) == look
+
+
+def test_times_are_shown_in_utc() -> None:
+    assert time_text(START.astimezone(timezone(-10 * HOUR))) == "4 Jan 2027, 09:00 UTC"
+
+
+@for_each_row(
+    "ago, text",
+    [
+        (MINUTE / 2, "just now"),
+        (MINUTE, "1 minute ago"),
+        (DAY - MINUTE, "23 hours ago"),
+        (-2 * DAY, "in 2 days"),
+    ],
+)
+def test_distances_are_rounded_down(ago: timedelta, text: str) -> None:
+    assert distance_text(START - ago, at=START) == text
