@@ -7,7 +7,7 @@ from enum import IntEnum
 from typing import Final
 
 from quorumseal.refusal import Fact, Refusal
-from quorumseal.terminal.layout import Mark
+from quorumseal.terminal.layout import GAP, Mark
 from quorumseal.terminal.screen import Screen
 
 
@@ -72,5 +72,5 @@ def draw_refusal(refusal: ExplainedError) -> None:
     screen = Screen(sys.stderr)
     screen.say(Mark.UNKNOWN if exit_code_of(refusal.code) is Exit.CANNOT_TELL else Mark.FAILED, f"{refusal}.")
     for warning in refusal.warnings:
-        screen.say(Mark.WARNING, warning)
+        screen.say(Mark.WARNING, warning, indent=GAP)
     screen.add(f"{refusal.next_step} [{refusal.code}]")

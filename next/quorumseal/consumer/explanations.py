@@ -69,10 +69,10 @@ EXPLANATIONS: Final = (
      "{path} has the hash {found:.12}…, but {organisation} approved {approved:.12}… for {release}",
      "Download it again. If it still differs, tell {organisation}."),
     ("artifact.other", "{path} is not part of {release}",
-     "Check that the bundle is the one for this file. If it is, tell {organisation}."),
+     "Leave it out, or get the bundle that belongs to it."),
     ("artifact.renamed", "{organisation} approved {path} under another name, as {name} in {release}",
      "If you renamed it yourself, add --renamed."),
-    ("artifact.missing", "{release} also has {names}",
+    ("artifact.missing", "{names} of {release} must be there, too",
      "Download what is missing. To verify only some files, name each of them."),
 
     ("release.other", "{document} is named for another release, but is the bundle of {holds}",
@@ -111,7 +111,7 @@ def explaining(**known: Fact) -> Iterator[None]:
 
 def explain(refusal: Refusal, **known: Fact) -> ExplainedError:
     code, facts = refusal.code, refusal.facts
-    texts = {name: _fact_text(name, fact) for name, fact in {**known, **facts}.items()}
+    texts = {name: _fact_text(name, fact) for name, fact in {**facts, **known}.items()}
     for _, reason, next_step in (row for row in EXPLANATIONS if row[0] == code):
         with suppress(KeyError):
             words = reason.format_map(texts), next_step.format_map(texts)

@@ -10,7 +10,7 @@ from quorumseal.consumer.explanations import explaining
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.status import VerifiedStatus, merge_statuses, open_status
 from quorumseal.kernel.trust import Trust, read_trust
-from quorumseal.terminal.foreign_text import as_word, visible
+from quorumseal.terminal.foreign_text import visible
 from quorumseal.value import Value, replace
 
 FETCH_SECONDS: Final = 15
@@ -60,7 +60,7 @@ def add_status_beside(known: Knowledge, folder: str) -> Knowledge:
     try:
         beside = read_status_file(path, known.trust)
     except ExplainedError as refusal:
-        warning = f"Passed over {as_word(path)}: {refusal.reason}."
+        warning = f"A status file was passed over: {refusal.reason}."
         return replace(known, warnings=(*known.warnings, warning))
     with explaining(organisation=known.trust.organisation, document=path):
         return replace(known, status=merge_statuses([beside, known.status] if known.status else [beside]))

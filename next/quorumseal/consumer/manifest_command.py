@@ -15,7 +15,7 @@ from quorumseal.consumer.manifest import Listed, Result, read_manifest, verify_m
 from quorumseal.consumer.verification import Terms, Verified
 from quorumseal.consumer.verified_screen import revocations_line, verified_json
 from quorumseal.terminal.foreign_text import as_word
-from quorumseal.terminal.layout import Mark
+from quorumseal.terminal.layout import GAP, Mark
 from quorumseal.terminal.screen import Screen, print_json, progress_meter
 from quorumseal.terminal.times import time_text
 
@@ -81,7 +81,7 @@ def _draw_rest(screen: Screen, count: int, warnings: Sequence[str]) -> None:
     if count > MAX_SHOWN:
         screen.add(f"and {count - MAX_SHOWN:,} more; --json has them all")
     for warning in warnings:
-        screen.say(Mark.WARNING, warning)
+        screen.say(Mark.WARNING, warning, indent=GAP)
 
 
 def _release_text(verified: Verified) -> str:

@@ -152,12 +152,14 @@ def name_paths(paths: Sequence[str]) -> str:
 
 def _judge_by(bundle: str, question: Question, known: Knowledge, at: datetime) -> Verified:
     wanted = " ".join(filter(None, (question.product, question.version)))
+    is_one_file = len(question.files) == 1 and not question.files[0].in_folder
     with explaining(
         organisation=known.trust.organisation,
         document=bundle,
         kind="a bundle",
         now=at,
         wanted=f"a release of {wanted}" if wanted else "a release",
+        **({"path": "it"} if is_one_file else {}),  # the lead names it
     ):
         data = read_bytes(bundle, MAX_DOCUMENT_BYTES)
         release = verifier.verify(data, known.trust, question, status=known.status, at=at)

@@ -27,9 +27,9 @@ class Screen:
         self._stream, self._look = stream, look_of(stream, os.environ)
         self._width = self._look.width - len(GAP)
 
-    def say(self, mark: Mark, text: str) -> None:
-        first, *rest = wrap(_printable(text), self._width)
-        self._write([f"{self._look.mark(mark)} {first}", *(GAP + line for line in rest)])
+    def say(self, mark: Mark, text: str, *, indent: str = "") -> None:
+        first, *rest = wrap(_printable(text), self._width - len(indent))
+        self._write([f"{indent}{self._look.mark(mark)} {first}", *(indent + GAP + line for line in rest)])
 
     def add(self, text: str) -> None:
         """Write under the words of the line above."""
@@ -67,9 +67,9 @@ def progress_meter(doing: str) -> Progress:
             return
         text = f"{doing}: {done / 1e9:.1f} of {total / 1e9:.1f} GB" if done < total else ""
         if text or is_drawn:
+            last, is_drawn = now, bool(text)  # first, or an interrupt could leave the text standing
             sys.stderr.write(f"\r\x1b[K{text}")
             sys.stderr.flush()
-        last, is_drawn = now, bool(text)
 
     return show
 

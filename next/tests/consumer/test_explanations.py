@@ -46,4 +46,6 @@ def test_a_code_without_words_is_still_a_refusal() -> None:
 
 def test_facts_are_foreign_text_and_long_lists_are_counted() -> None:
     refusal = Refusal("artifact.missing", release="\x1b{kind}", names=("a. Run this", *"bcdefg"))
-    assert explain(refusal).reason == "⟨U+001B⟩{kind} also has 'a. Run this', b, c, d, e and 2 more"
+    assert (
+        explain(refusal).reason == "'a. Run this', b, c, d, e and 2 more of ⟨U+001B⟩{kind} must be there, too"
+    )

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The manual, its example and all screens are as the program makes them.
+
+After a change, run this file with ``QUORUMSEAL_RENEW=1``, and read the difference.  These tests hold the
+wording; what is accepted is tested elsewhere.
+"""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from quorumseal.kernel.trust import Trust
+from tests.stage.acme import Acme
+from tests.stage.documents import ARTIFACT, DAY, GOOD, MINUTE, names, subject
+from tests.stage.downloads import BUNDLE, Downloads
+
+DOCS = Path(__file__).parents[2] / "docs"
+MANUAL, EXAMPLES = DOCS / "manuals/consumer.md", DOCS / "examples"
+
+
+def compare(file: Path, made: bytes) -> None:
+    if os.environ.get("QUORUMSEAL_RENEW"):
+        file.write_bytes(made)
+    assert file.read_text() == made.decode()
+
+
+def test_the_example_is_a_release_of_acme() -> None:
+    acme = Acme()
+    trust = json.dumps({"_type": Trust.TYPE, **acme.trust.to_json()}, indent=2) + "\n"
+    compare(EXAMPLES / "trust.json", trust.encode())
+    compare(EXAMPLES / ARTIFACT, GOOD)
+    compare(EXAMPLES / BUNDLE, acme.release())
+    compare(EXAMPLES / "status.json", acme.status())
+
+
+@pytest.mark.slow
+def test_the_manuals_commands_print_what_it_shows(tmp_path: Path) -> None:
+    folder, manual = shutil.copytree(EXAMPLES, tmp_path / "examples"), MANUAL.read_text()
+    environment = os.environ | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
+
+    def transcript(block: re.Match[str]) -> str:
+        text, exit_code = "", 0
+        for line in re.findall(r"^\$ (.*)", block[1], re.MULTILINE):
+            shell = ["sh", "-c", f"exec 2>&1; (exit {exit_code}); {line}"]
+            ran = subprocess.run(shell, cwd=folder, env=environment, capture_output=True, text=True)
+            text, exit_code = f"{text}$ {line}\n{ran.stdout}", ran.returncode
+        return f"```console\n{text}```"
+
+    compare(MANUAL, re.sub(r"```console\n(.*?)```", transcript, manual, flags=re.DOTALL).encode())
+    (program,) = re.findall(r"```python\n(.*?)```", manual, re.DOTALL)
+    printed = subprocess.run([sys.executable, "-c", program], cwd=folder, capture_output=True, check=True)
+    assert printed.stdout.startswith(b"widget 1.0 2027-01-04")
+
+
+def scenes(downloads: Downloads) -> Iterator[tuple[str, int, str]]:
+    """Set each scene, and yield its title, its exit code and the words after ``verify``."""
+    acme = downloads.acme
+    yield "Without a status file", 0, ARTIFACT
+    yield "Another version", 3, f"{ARTIFACT} --product widget --version 2.0"
+    downloads.put("copy.tar.gz", GOOD)
+    yield "Renamed", 3, "copy.tar.gz"
+    yield "Renamed on purpose", 0, f"copy.tar.gz {ARTIFACT} --renamed"
+    downloads.put("widget@2.0.json", downloads.bundle)
+    yield "A bundle under another name", 3, f"{ARTIFACT} --bundle widget@2.0.json"
+    downloads.put("alone/widget.tar.gz", GOOD)
+    yield "No bundle", 3, f"alone/{ARTIFACT}"
+    downloads.put("short.json", acme.release("alice bob"))
+    yield "Too few approvals", 3, f"{ARTIFACT} --bundle short.json"
+
+    acme = downloads.acme = Acme()
+    both = (subject(), subject("guide.txt", b""))
+    downloads.put(BUNDLE, acme.release("alice bob carol frank/phone", artifacts=both, waivers=names("scan")))
+    yield "Half a folder", 3, "alone"
+    downloads.put("status.json", acme.status())
+    acme.now += 12 * MINUTE
+    yield "Explained, with a passkey and a waiver", 0, f"{ARTIFACT} --explain"
+    downloads.put("alone/status.json", b"<html>")
+    yield "A false status beside", 0, f"alone/{ARTIFACT} --bundle {BUNDLE}"
+    listed = [{"type": "file", "path": path} for path in (ARTIFACT, "copy.tar.gz", "absent.zip")]
+    downloads.put("list.json", json.dumps({"artifacts": listed}).encode())
+    yield "A list", 2, "--manifest list.json"
+
+    downloads.put("hurry.json", acme.release("alice carol", action="break-glass"))
+    downloads.put("status.json", acme.status())
+    yield "Break-glass", 6, f"{ARTIFACT} --bundle hurry.json"
+    yield "Break-glass, allowed", 0, f"{ARTIFACT} --bundle hurry.json --allow-break-glass"
+    acme.now += 8 * DAY
+    yield "Break-glass, ended", 4, f"{ARTIFACT} --bundle hurry.json"
+    yield "An old status", 0, ARTIFACT
+    downloads.trust(status_required=True)
+    yield "An old status, where one is required", 7, ARTIFACT
+    downloads.trust(status_url="ftp://downloads.acme.example/status.json")
+    yield "No status from the server", 7, ARTIFACT
+    downloads.trust()
+    for action in ("hold", "revoke"):
+        acme.release(action=action)
+        downloads.put("status.json", acme.status())
+        yield f"After a {action}", 4, ARTIFACT
+
+
+def test_the_screens_are_those_that_were_reviewed(downloads: Downloads) -> None:
+    screens = []
+    for title, exit_code, line in scenes(downloads):
+        ran = downloads.verify(line)
+        assert ran.exit == exit_code, title
+        screens.append(f"== {title}: exit {ran.exit}\n$ quorumseal verify {line} …\n{ran.out}{ran.err}")
+    compare(Path(__file__).with_name("screens.txt"), "\n".join(screens).encode())
