@@ -22,7 +22,8 @@ SUFFIX: Final = ".quorumseal.json"
 MAX_BUNDLES: Final = 10_000
 MAX_BYTES_SEARCHED: Final = 64 << 20
 MAX_BUNDLES_TRIED: Final = 100
-MAX_BYTES_TRIED: Final = MAX_DOCUMENT_BYTES
+MAX_BYTES_TRIED: Final = 2 << 20
+"""Beside the first, which may be of any size."""
 
 _FIRST_PAYLOAD: Final = b'"payload":"'
 """A bundle has one spelling, in which the request's comes first.  So a search parses no bundle."""
@@ -102,7 +103,7 @@ def _peek_at_request(path: str) -> bytes:
 def _read_requests(payloads: Mapping[str, bytes], sizes: Mapping[str, int]) -> Iterator[tuple[str, Request]]:
     spent = 0
     for tried, (path, payload) in enumerate(payloads.items()):
-        spent += sizes[path]
+        spent += sizes[path] if tried else 0
         require(tried < MAX_BUNDLES_TRIED and spent <= MAX_BYTES_TRIED, "usage.bundles")
         with suppress(Refusal):
             yield path, read_payload(payload, Request)

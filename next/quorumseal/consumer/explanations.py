@@ -64,7 +64,7 @@ EXPLANATIONS: Final = (
 
     ("bundle.missing", "no bundle for it lies beside it",
      "Download its PRODUCT@VERSION.quorumseal.json from {organisation}, or name that with --bundle."),
-    ("usage.bundles", "Too many bundles lie beside it to try them all", "Name the right one with --bundle."),
+    ("usage.bundles", "There are too many bundles to try them all", "Name the right one with --bundle."),
     ("artifact.other",
      "{path} has the hash {found:.12}…, but {organisation} approved {approved:.12}… for {release}",
      "Download it again. If it still differs, tell {organisation}."),

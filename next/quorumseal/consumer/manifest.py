@@ -112,7 +112,7 @@ def _verify_together(listed: Sequence[Listed], files: dict[Listed, File], known:
     try:
         result = judge(tuple(files[each] for each in listed), folder_of(listed[0].path), known, terms)
     except ExplainedError as refusal:
-        result = refusal.with_traceback(None)
+        result = refusal
     if (
         half
         and isinstance(result, ExplainedError)

@@ -38,6 +38,10 @@ class Terms(Value):
     offline: bool
     at: datetime
 
+    def __post_init__(self) -> None:
+        if "" in (self.product, self.version):
+            raise ExplainedError("usage.arguments", "A product or version is empty", "Is a variable not set?")
+
 
 class Verified(Value):
     """Files that may be used, and why."""
@@ -109,10 +113,10 @@ def verify_paths(paths: Sequence[str], trust: str, terms: Terms, progress: Progr
     if not paths:
         raise ExplainedError("usage.arguments", "There is nothing to verify", "Name a file or a folder.")
     named = (path for path in (trust, terms.bundle, terms.status) if path is not None)
-    found, beside = find_files(paths, excluded=named), folder_of(paths[0])
+    beside = folder_of(paths[0])
     with _leading(name_paths(paths)):
         known = add_status_beside(gather_knowledge(trust, terms.status, offline=terms.offline), beside)
-        return judge(hash_files(found, progress), beside, known, terms)
+        return judge(hash_files(find_files(paths, excluded=named), progress), beside, known, terms)
 
 
 def judge(files: tuple[File, ...], beside: str, known: Knowledge, terms: Terms) -> Verified:
@@ -133,7 +137,7 @@ def judge(files: tuple[File, ...], beside: str, known: Knowledge, terms: Terms) 
             try:
                 return _judge_by(bundle, question, known, terms.at)
             except ExplainedError as refusal:
-                refusals[bundle] = refusal.with_traceback(None)  # which holds the whole bundle
+                refusals[bundle] = refusal
         raise refusals[min(refusals, key=os.fsencode)]
     except ExplainedError as refusal:
         refusal.warnings += known.warnings

@@ -79,5 +79,5 @@ def test_at_takes_only_a_whole_time_with_its_zone(downloads: Downloads, time: st
     check_refused(ran, 2, "usage.arguments", "--at")
 
 
-def test_an_empty_version_as_from_an_unset_variable_fits_no_release(downloads: Downloads) -> None:
-    assert downloads.answer("widget.tar.gz --version ''") == (3, "release.other")
+def test_an_empty_version_as_from_an_unset_variable_is_an_error_of_usage(downloads: Downloads) -> None:
+    assert downloads.answer("widget.tar.gz --version ''") == (2, "usage.arguments")

@@ -73,13 +73,15 @@ def test_what_is_no_bundle_hides_no_bundle(downloads: Downloads) -> None:
 
 
 @pytest.mark.parametrize(
-    ("limit", "size"),
-    [("MAX_BUNDLES", 2), ("MAX_BUNDLES_TRIED", 2), ("MAX_BYTES_SEARCHED", 0), ("MAX_BYTES_TRIED", 0)],
+    "limit", ["MAX_BUNDLES", "MAX_BUNDLES_TRIED", "MAX_BYTES_SEARCHED", "MAX_BYTES_TRIED"]
 )
 def test_beyond_a_limit_the_bundle_must_be_named(
-    downloads: Downloads, monkeypatch: pytest.MonkeyPatch, limit: str, size: int
+    downloads: Downloads, monkeypatch: pytest.MonkeyPatch, limit: str
 ) -> None:
-    monkeypatch.setattr(bundles, limit, size or 2 * len(downloads.bundle))
+    size = len(downloads.bundle)
+    monkeypatch.setattr(
+        bundles, limit, {"MAX_BYTES_SEARCHED": 2 * size, "MAX_BYTES_TRIED": size}.get(limit, 2)
+    )
     downloads.put("a.quorumseal.json", downloads.bundle)
     assert downloads.answer() == (0, None)
     downloads.put("b.quorumseal.json", downloads.bundle)
