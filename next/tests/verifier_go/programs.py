@@ -36,10 +36,13 @@ def run(*words: str | Path, **environment: str) -> str:
     return done.stdout
 
 
-@functools.cache
 def programs(tmp_path_factory: pytest.TempPathFactory) -> Programs:
-    """Build the verifier as it is shipped, and the judge."""
-    folder = tmp_path_factory.mktemp("go")
+    """Return the verifier as it is shipped, and the judge."""
+    return _built(tmp_path_factory.getbasetemp() / "go-programs")
+
+
+@functools.cache
+def _built(folder: Path) -> Programs:
     verifier = run(PROJECT / "scripts/build-verifier", DIST=str(folder))
     run("go", "build", "-trimpath", "-o", folder / "judge", "./cmd/judge")
     return Programs(verifier=Path(verifier.strip()), judge=folder / "judge")
