@@ -141,9 +141,11 @@ def _roles_of_approvals(
 def _add_passkeys(own: _Roles, on_page: _Roles, policy: Policy, rule: Rule) -> _Roles:
     """C6.  A changed page can get any passkey to sign, so persons must have looked on their own machines."""
     is_small = count_seats(rule.quorum) <= MIN_OWN_KEYS_BESIDE_PASSKEYS
-    if len(policy.persons & own.keys()) < (1 if is_small else MIN_OWN_KEYS_BESIDE_PASSKEYS):
+    persons = policy.persons & own.keys()
+    if len(persons) < (1 if is_small else MIN_OWN_KEYS_BESIDE_PASSKEYS):
         return own
-    unchecked = {need.role for need in rule.quorum if need.checks}.difference(*own.values())
+    checked = {role for name in persons for role in own[name]}
+    unchecked = {need.role for need in rule.quorum if need.checks} - checked
     added = {name: {*own.get(name, ()), *(roles - unchecked)} for name, roles in on_page.items()}
     return {**own, **added}
 

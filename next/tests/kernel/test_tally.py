@@ -129,7 +129,7 @@ def test_an_approval_counts_once_in_a_role_that_is_named_held_and_checked(
         ("four seats, two own keys", "alice, bob/phone, carol, frank/phone", FIRST.policy, OK),
         ("a page makes no checks", "alice, bob, carol/phone, frank", FIRST.policy, SHORT),
         ("a colleague made them", "alice, dan, carol/phone unchecked", CHECKED, OK),
-        ("a machine made them", "alice, bob, scanner, carol/phone unchecked", CHECKED, OK),
+        ("only a machine made them", "alice, bob, scanner, carol/phone unchecked", CHECKED, SHORT),
         ("the colleague sits elsewhere", "alice, bob, dan, carol/phone unchecked", FIRST.policy, OK),
         ("a page takes no check away", "alice, bob, carol, carol/phone unchecked, frank", FIRST.policy, OK),
     ],

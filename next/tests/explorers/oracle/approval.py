@@ -93,7 +93,7 @@ def ends_it(terms: Terms, asked: Asked, said: Said) -> bool:
 def page_may_fill(terms: Terms, role: Role, own: Collection[tuple[str, str]]) -> bool:
     """Whether passkeys count in a role, beside these signers and roles by their own keys."""
     laptops = len({who for who, _ in own if who in terms.persons})
-    is_checked = not role.checks or any(name == role.name for _, name in own)
+    is_checked = not role.checks or any(name == role.name and who in terms.persons for who, name in own)
     return terms.action != "break-glass" and is_checked and laptops >= (2 if len(terms.seats) > 2 else 1)
 
 

@@ -34,7 +34,6 @@ def test_control_characters_are_written_in_the_short_way_where_there_is_one() ->
     )
 
 
-@pytest.mark.slow
 CANNOT_BE_WRITTEN: list[tuple[str, object]] = [
     ("a fraction", 1.5),
     ("a whole number that is a float", {"a": 1.0}),
