@@ -80,7 +80,7 @@ def split_note(note: bytes) -> tuple[str, list[tuple[str, bytes]]]:
 def _read_signature_line(line: str) -> tuple[str, bytes]:
     _, name, encoded = line.split(" ")
     blob = b64decode(encoded, validate=True)
-    if not name or "+" in name or any(map(str.isspace, name)) or len(blob) <= KEY_ID_SIZE:
+    if name.split() != [name] or "+" in name or len(blob) <= KEY_ID_SIZE:
         raise ValueError(line)
     return name, blob
 
