@@ -1,0 +1,133 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Print what verifying costs, each figure with its aim."""
+
+import argparse
+import hashlib
+import inspect
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Iterable
+from importlib import import_module
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from quorumseal.kernel.documents import Sha256, Subject, read_file, write_file
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.statements import Approval
+from quorumseal.kernel.verifier import Bundle
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.sigstore import sigstore_bundle
+from quorumseal.proofs.strict_json.values import instant_text
+from scripts.measurements.costs import measure
+from scripts.measurements.inputs import BadInput, status_with, with_the_logs_key, without_keys
+from tests.stage.acme import FIRST, FOUNDERS, Acme
+from tests.stage.documents import ARTIFACT, GOOD, HOUR, START
+from tests.stage.keys import secret
+
+_PROJECT: Final = Path(__file__).parents[2]
+_BUNDLE: Final = "release.quorumseal.json"
+_VERIFY: Final = ("verify", ARTIFACT, "--trust", "trust.json", "--at", instant_text(START + HOUR))
+_VERIFIERS: Final = {
+    "Python": (str(Path(sys.executable).with_name("quorumseal")), *_VERIFY),
+    "Go": ("./verifier", *_VERIFY),
+}
+_COSIGN: Final = (
+    *("cosign", "verify-blob-attestation", "--insecure-ignore-tlog", "--type", Approval.TYPE),
+    *("--key", "approver.pem", "--bundle", "approval.json", ARTIFACT),
+)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="scripts/measure", description=__doc__)
+    parser.add_argument("--deep", action="store_true", help="take more turns")
+    is_deep = parser.parse_args().deep
+    with TemporaryDirectory() as scratch:
+        folder = Path(scratch)
+        _prepare(folder)
+        print("Medians of processor time and peak memory.  A figure beyond its aim has a !")
+        _small_file(folder, "Ed25519 keys", FOUNDERS, turns=31 if is_deep else 5)
+        _small_file(folder, "a P-256 key among them", "alice/p256 bob carol dan", turns=31 if is_deep else 5)
+        _loaded_lines(folder)
+        _long_status(folder, turns=31 if is_deep else 5)
+        _bad_inputs(folder, "without keys", without_keys(), turns=5 if is_deep else 1)
+        _bad_inputs(folder, "with the log's key", with_the_logs_key(), turns=5 if is_deep else 1)
+        _large_file(folder, turns=7 if is_deep else 1)
+
+
+def _prepare(folder: Path) -> None:
+    built = subprocess.check_output(
+        [_PROJECT / "scripts/build-verifier"], env={**os.environ, "DIST": str(folder)}, text=True
+    )
+    Path(built.strip()).rename(folder / "verifier")
+    subprocess.run((sys.executable, "-m", "compileall", "-q", _PROJECT / "quorumseal"), check=True)
+    (folder / "trust.json").write_bytes(write_file(FIRST.trust()))
+    (folder / ARTIFACT).write_bytes(GOOD)
+
+
+def _small_file(folder: Path, title: str, approvers: str, turns: int) -> None:
+    bundle = Acme().release(approvers)
+    (folder / _BUNDLE).write_bytes(bundle)
+    approval = read_body(read_file(bundle, Bundle).entries[1], Envelope)
+    key = secret(approvers.split()[0]).public
+    (folder / "approval.json").write_bytes(sigstore_bundle(approval, key))
+    (folder / "approver.pem").write_bytes(key.to_pem())
+    costs = measure({**_VERIFIERS, "cosign": _COSIGN}, folder, turns)
+    print(f"\nA small file, {title}, over cosign with one approval ({costs['cosign']})")
+    for name, aim in ("Python", 1.75), ("Go", 0.25):
+        print(f"  {name:7}{_beside(costs[name].seconds / costs['cosign'].seconds, aim)}  ({costs[name]})")
+
+
+def _loaded_lines(folder: Path) -> None:
+    words = (sys.executable, "-v", *_VERIFIERS["Python"])
+    told = subprocess.run(words, cwd=folder, capture_output=True, text=True, check=True).stderr
+    modules = re.findall(r"(?m)^import '(quorumseal\b.*)' #", told)
+    if "quorumseal.kernel.verifier" not in modules:
+        raise RuntimeError("python -v no longer names what it imports")
+    lines = sum(inspect.getsource(import_module(each)).count("\n") for each in modules)
+    print(f"\nLines of ours that verify loads, in {len(modules)} files\n  Python {_beside(lines, 7500, 0)}")
+
+
+def _long_status(folder: Path, turns: int) -> None:
+    acme = Acme()
+    (folder / _BUNDLE).write_bytes(acme.release())
+    (folder / "long.json").write_bytes(status_with(acme, 10_000))
+    print("\nSeconds that a status of 10,000 releases adds")
+    for name, words in _VERIFIERS.items():
+        costs = measure({"without": words, "with": (*words, "--status", "long.json")}, folder, turns)
+        added = costs["with"].seconds - costs["without"].seconds
+        print(f"  {name:7}{_beside(added, 0.2)}  ({costs['with']})")
+
+
+def _bad_inputs(folder: Path, attacker: str, inputs: Iterable[BadInput], turns: int) -> None:
+    print(f"\nBad input {attacker}: seconds and MiB in {', then in '.join(_VERIFIERS)}")
+    for bad in inputs:
+        (folder / _BUNDLE).write_bytes(bad.bundle)
+        if bad.status is not None:
+            (folder / "status.json").write_bytes(bad.status)
+        costs = measure(_VERIFIERS, folder, turns, {bad.exit}).values()
+        print(f"  {bad.title:34}", *(_beside(each.seconds, 1) + _beside(each.mib, 256, 0) for each in costs))
+        (folder / "status.json").unlink(missing_ok=True)
+
+
+def _large_file(folder: Path, turns: int) -> None:
+    with (folder / ARTIFACT).open("w+b") as file:
+        file.writelines([os.urandom(1_000_000)] * 1000)
+        file.seek(0)
+        artifact = Subject(name=ARTIFACT, digest=Sha256(sha256=hashlib.file_digest(file, "sha256").digest()))
+    (folder / _BUNDLE).write_bytes(Acme().release(artifacts=(artifact,)))
+    costs = measure({**_VERIFIERS, "openssl": ("openssl", "dgst", "-sha256", ARTIFACT)}, folder, turns)
+    print(f"\nA file of 1 GB over openssl dgst ({costs['openssl']}), and MiB")
+    for name in _VERIFIERS:
+        ratio = costs[name].seconds / costs["openssl"].seconds
+        print(f"  {name:7}{_beside(ratio, 1.1)}{_beside(costs[name].mib, 40, 0)}  ({costs[name]})")
+
+
+def _beside(figure: float, aim: float, decimals: int = 2) -> str:
+    return f"{figure:6,.{decimals}f}{'!' if figure > aim else ' '}(aim {aim:,})"
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The dearest inputs that we know how to make within the format's limits."""
+
+import json
+from collections.abc import Iterator, Sequence
+from typing import Any, Final, NamedTuple
+
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file, write_file
+from quorumseal.kernel.entries import Outcome
+from quorumseal.kernel.status import MAX_RECENT_CEREMONIES, StatusFile
+from quorumseal.proofs.signatures.dsse import sign_payload
+from quorumseal.proofs.strict_json.document import MAX_VALUES, canonical_json
+from quorumseal.proofs.strict_json.values import digest_of
+from tests.stage.acme import Acme
+from tests.stage.keys import secret
+
+_ROOM: Final = MAX_DOCUMENT_BYTES - 50_000
+_VALUES: Final = MAX_VALUES - 2_000
+_WIDE: Final = "\U0001f600"
+"""One of these makes Python keep a whole text in four bytes a character."""
+
+
+class BadInput(NamedTuple):
+    """What an attacker hands over, and the exit code that shows that it was read as far as intended."""
+
+    title: str
+    exit: int
+    bundle: bytes
+    status: bytes | None = None
+
+
+def status_with(acme: Acme, releases: int) -> bytes:
+    """Return a witnessed status of the true outcomes, and of invented ones up to this number."""
+    outcomes = acme.outcomes()
+    outcomes += tuple(Outcome(commit=digest_of(b"%d" % each)) for each in range(releases - len(outcomes)))
+    log = acme.log.fork()
+    entry = log.state(outcomes, acme.now)
+    log.cosign("alice carol", acme.now)
+    return log.status_file(entry, outcomes, acme.now)
+
+
+def without_keys() -> Iterator[BadInput]:
+    """A mirror has true files, and changes what nobody signed."""
+    acme = Acme()
+    bundle, status = json.loads(acme.release()), acme.status()
+
+    def changed(**fields: Any) -> bytes:
+        return canonical_json({**bundle, **fields})
+
+    yield BadInput("too large", 3, bytes(8 * MAX_DOCUMENT_BYTES))
+    yield BadInput("too deep", 3, b"[" * _ROOM)
+    yield BadInput("too many texts", 3, b"[" * 33 + b'"ab' * 4 * MAX_VALUES)
+    yield BadInput("notes of one wide text", 0, changed(notes={"": _WIDE + "x" * _ROOM}))
+    yield BadInput("notes of many names", 0, changed(notes=_many_names(_ROOM)))
+    yield BadInput("notes of many objects", 0, changed(notes=_many_objects(_ROOM)))
+    signatures = [{"keyid": f"sha256:{each:064x}", "sig": ""} for each in range(64)]
+    roots = [{**bundle["roots"][0], "payload": "", "signatures": signatures}] * 999
+    yield BadInput("1,000 roots of 64 signatures", 3, changed(roots=[*bundle["roots"], *roots]))
+    yield BadInput("checkpoints full of strangers", 0, changed(proofs=_long_proofs(bundle["proofs"], _ROOM)))
+    *statements, commit = bundle["entries"]
+    heavy = changed(entries=[*statements, {**commit, "body": _many_objects(_ROOM)}])
+    yield BadInput("a commit of many objects", 3, heavy, status)
+    beside = canonical_json({**json.loads(status), "notes": _many_objects(_ROOM)})
+    yield BadInput("that, and such a status", 3, heavy, beside)
+
+
+def with_the_logs_key() -> Iterator[BadInput]:
+    """A coordinator also has true cosignatures, and true ceremonies."""
+    acme = Acme()
+    bundle = acme.release()
+    revoked = acme.approve(acme.ask(action="revoke", version="0.9", artifacts=()), "alice/p256 bob carol dan")
+    entries = json.loads(acme.commit(revoked))["entries"]
+    true, room = acme.status(), _ROOM * 3 // 4
+    statement = json.loads(read_file(true, StatusFile).status.payload)
+
+    def changed(**fields: Any) -> bytes:
+        payload = canonical_json({**statement, "predicate": {**statement["predicate"], **fields}})
+        envelope = sign_payload(payload, secret("log"))
+        return write_file(StatusFile(signed=acme.log.governance.signed, status=envelope))
+
+    outcomes = [{"commit": f"sha256:{each:064x}"} for each in range(room // 85)]
+    yield BadInput("a status of 73,000 outcomes", 0, bundle, changed(outcomes=outcomes, notes={"": _WIDE}))
+    proofs = _long_proofs(statement["predicate"]["proofs"], room)
+    yield BadInput("its checkpoints full of strangers", 0, bundle, changed(proofs=proofs))
+    recent = [{"entries": entries}] * MAX_RECENT_CEREMONIES
+    yield BadInput("100 recent ceremonies", 0, bundle, changed(recent=recent))
+    heavy = changed(recent=[{"entries": [*entries[:-1], {**entries[-1], "body": _many_objects(room)}]}])
+    yield BadInput("a recent commit of many objects", 0, bundle, heavy)
+    noted = canonical_json({**json.loads(bundle), "notes": _many_objects(_ROOM)})
+    yield BadInput("that, and such a bundle", 0, noted, heavy)
+
+
+def _many_names(room: int) -> dict[str, Any]:
+    width = room // _VALUES - 5
+    return {"": _WIDE, **{f"{each:0{width}}": 0 for each in range(_VALUES)}}
+
+
+def _many_objects(room: int) -> dict[str, Any]:
+    """Nested objects cost no commas.  The text makes a reader look for halves of surrogate pairs."""
+    nested: Any = 0
+    for _ in range(20):
+        nested = {"x" * (room // _VALUES - 5): nested}
+    return {"": [nested] * (_VALUES // 21), "text": _WIDE + "\\ud800"}
+
+
+def _long_proofs(proofs: Sequence[Any], room: int) -> list[Any]:
+    """Return 32 true proofs, under whose checkpoints unknown witnesses with long names have signed."""
+    name = _WIDE + "x" * (room // (32 * 60) - 30)
+    lines = "".join(f"\N{EM DASH} {name}{each} AAAAAAA=\n" for each in range(60))
+    return [{**each, "checkpoint": each["checkpoint"] + lines} for each in (list(proofs) * 32)[:32]]
