@@ -10,9 +10,13 @@ import (
 
 	"quorumseal.dev/verifier/internal/rules"
 	"quorumseal.dev/verifier/internal/shown"
+	"quorumseal.dev/verifier/internal/strictjson"
 )
 
-const bundleSuffix = ".quorumseal.json"
+const (
+	bundleSuffix = ".quorumseal.json"
+	maxBundles   = 100
+)
 
 // bundles returns the paths of the bundles to try, in the order of their names.
 func (in *inquiry) bundles() ([]string, error) {
@@ -30,7 +34,9 @@ func (in *inquiry) bundles() ([]string, error) {
 		}
 	}
 	if len(paths) > 1 {
-		paths = in.claiming(paths)
+		if paths, err = in.claiming(paths); err != nil {
+			return nil, err
+		}
 	}
 	if len(paths) == 0 {
 		return nil, &rules.Refusal{Code: "bundle.missing"}
@@ -39,10 +45,14 @@ func (in *inquiry) bundles() ([]string, error) {
 }
 
 // claiming returns the bundles that list the first file's hash, or else its name.
-func (in *inquiry) claiming(paths []string) []string {
+func (in *inquiry) claiming(paths []string) ([]string, error) {
 	var byHash, byName []string
+	bytes := 0
 	for _, path := range paths {
 		bundle, err := in.read("bundle", path)
+		if bytes += len(bundle); bytes > strictjson.MaxBytes || len(paths) > maxBundles {
+			return nil, &rules.Refusal{Code: "usage.bundles"}
+		}
 		if err != nil {
 			continue // it claims nothing
 		}
@@ -53,9 +63,9 @@ func (in *inquiry) claiming(paths []string) []string {
 		}
 	}
 	if len(byHash) > 0 {
-		return byHash
+		return byHash, nil
 	}
-	return byName
+	return byName, nil
 }
 
 // verifyAny returns the first release, or else the first break-glass, or else the answer of the first bundle.

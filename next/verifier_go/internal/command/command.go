@@ -111,7 +111,7 @@ func (in *inquiry) decidingStatus() (*rules.Status, error) {
 			statuses = append(statuses, status)
 		}
 	}
-	if kept := strings.TrimSuffix(in.trust, filepath.Ext(in.trust)) + ".status.json"; exists(kept) {
+	if kept := strings.TrimSuffix(in.trust, ".json") + ".status.json"; exists(kept) {
 		binding = append(binding, kept)
 	}
 	for _, path := range binding {

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -60,6 +61,18 @@ func TestFilesThatAreTooLargeAreRefused(t *testing.T) {
 		enter(t, good)
 		must(t, os.Truncate(name, 8<<20+1))
 		expect(t, 3, name+" is damaged.\n  (it is larger than 8 MiB)", "widget.tar.gz", "--status", "status.json")
+	}
+}
+
+func TestItGivesUpAmongTooManyBundles(t *testing.T) {
+	for count, size := range map[int]int{101: 0, 2: 4<<20 + 1} {
+		enter(t, good)
+		for i := range count {
+			must(t, os.WriteFile(strconv.Itoa(i)+bundleSuffix, make([]byte, size), 0o600))
+		}
+		if exit, screen := run("widget.tar.gz", "--trust", "trust.json"); exit != 2 || !strings.Contains(screen, "[usage.bundles]") {
+			t.Errorf("%d bundles: exit %d and\n%s", count, exit, screen)
+		}
 	}
 }
 

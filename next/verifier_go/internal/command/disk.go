@@ -100,8 +100,11 @@ func (o options) files() (files []rules.File, err error) {
 }
 
 func (o options) filesBelow(folder string) (files []rules.File, err error) {
-	top := resolved(folder)
-	named := []string{resolved(o.trust), resolved(o.bundle), resolved(o.status)}
+	top, err := filepath.EvalSymlinks(folder) // the consumer may name the folder itself by a link
+	if err != nil {
+		return nil, unreadable(folder, err)
+	}
+	named := []string{place(o.trust), place(o.bundle), place(o.status)}
 	err = filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -110,11 +113,9 @@ func (o options) filesBelow(folder string) (files []rules.File, err error) {
 			return nil
 		case !entry.Type().IsRegular():
 			return unreadable(path, errSpecial)
-		case slices.Contains(named, path):
-			return nil
 		}
 		within, err := filepath.Rel(top, path)
-		if err != nil {
+		if err != nil || slices.Contains(named, place(filepath.Join(folder, within))) {
 			return err
 		}
 		hash, err := hashFile(path)
@@ -128,16 +129,11 @@ func (o options) filesBelow(folder string) (files []rules.File, err error) {
 	return files, err
 }
 
-// resolved returns the absolute path without links, or "". Paths are compared, and not the files behind them: a
-// hard link would otherwise bring a bundle, whose notes nobody signed, into a folder under any name.
-func resolved(path string) string {
-	if !filepath.IsAbs(path) {
-		here, err := os.Getwd()
-		if err != nil {
-			return ""
-		}
-		path = here + string(filepath.Separator) + path // not Join, which would drop a link before `..`
+// place returns the absolute path, with no link followed. Places are compared, and not the files behind them: a
+// link would otherwise bring a bundle, whose notes nobody signed, into a folder under any name.
+func place(path string) string {
+	if absolute, err := filepath.Abs(path); err == nil {
+		return absolute
 	}
-	path, _ = filepath.EvalSymlinks(path)
 	return path
 }

@@ -13,6 +13,7 @@ const (
 var sentences = map[string]struct{ reason, next string }{
 	"defect":           {"this program has a defect", "Please report it, with the files that show it."},
 	"usage.arguments":  {"the command is not written as it should be", "See --help."},
+	"usage.bundles":    {"too many bundles lie beside it", "Name the right one with --bundle."},
 	"usage.unreadable": {"a path cannot be read", "Name plain files, or a folder of plain files, that you may read."},
 
 	"format.malformed": {"{document} is damaged", fetchAgain},

@@ -30,7 +30,11 @@ func TestNoLinkHidesAFileInAFolder(t *testing.T) {
 	must(t, os.Link("bundle.json", "release/install.sh"))
 	expect(t, 3, "[artifact.other]", "release")
 
-	must(t, os.Remove("release/install.sh"))
+	must(t, os.Remove("bundle.json"))
+	must(t, os.Symlink("release/install.sh", "bundle.json"))
+	expect(t, 3, "[artifact.other]", "release")
+
+	must(t, os.Rename("release/install.sh", "bundle.json"))
 	must(t, os.Symlink("widget.tar.gz", "release/link"))
 	expect(t, 2, "not a plain file", "release")
 }

@@ -153,6 +153,9 @@ func (p *parser) member(depth int) (*Value, error) {
 	if err != nil {
 		return nil, err
 	}
+	if utf8.RuneCountInString(name) != len(name) {
+		return nil, errors.New("an object has a name that is not ASCII")
+	}
 	if p.space(); !p.take(":") {
 		return nil, errSyntax
 	}
@@ -161,22 +164,19 @@ func (p *parser) member(depth int) (*Value, error) {
 	return member, err
 }
 
+// distinct sorts the members, so that a name that stands twice stands next to itself.
 func (p *parser) distinct(members []*Value) error {
-	if !slices.IsSortedFunc(members, byUTF16) {
+	byName := func(a, b *Value) int { return strings.Compare(a.Name, b.Name) }
+	if !slices.IsSortedFunc(members, byName) {
 		p.canonical = false
+		slices.SortFunc(members, byName)
 	}
-	names := make(map[string]bool, len(members))
-	for _, member := range members {
-		if names[member.Name] {
+	for i := 1; i < len(members); i++ {
+		if members[i-1].Name == members[i].Name {
 			return errors.New("an object has a name twice")
 		}
-		names[member.Name] = true
 	}
 	return nil
-}
-
-func byUTF16(a, b *Value) int {
-	return slices.Compare(utf16.Encode([]rune(a.Name)), utf16.Encode([]rune(b.Name)))
 }
 
 // integer leaves a fraction or exponent unread, where it is then a fault of syntax.
