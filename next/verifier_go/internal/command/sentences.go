@@ -39,6 +39,7 @@ var sentences = map[string]struct{ reason, next string }{
 	"request.expired":     {"its request had expired when witnesses saw it approved", "Ask {organisation} to approve it again."},
 	"quorum.short":        {"too few approvals count in {document}", report},
 	"log.proof":           {"{document} does not prove that it is in {organisation}'s log", fetchAgain},
+	"log.fork":            {"your status files show two different histories of {organisation}'s log", "Keep both, and tell {organisation} at once."},
 	"log.witnesses":       {"too few witnesses vouch for {document}", fetchAgain},
 
 	"status.signature": {"{organisation}'s log did not sign {document}", newStatus},

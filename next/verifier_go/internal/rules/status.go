@@ -89,13 +89,13 @@ func ReadStatus(data []byte, trust *Trust) (*Status, error) {
 		return nil, err
 	}
 	s.heads = []string{proofs.Digest(nil)}
-	for i, o := range s.outcomes {
-		s.heads = append(s.heads, proofs.Digest([]byte(s.heads[i]+o.json)))
+	for _, o := range s.outcomes {
+		s.heads = append(s.heads, proofs.Digest([]byte(s.lastHead()+o.json)))
 		if o.revocation != nil {
 			s.revocations = append(s.revocations, *o.revocation)
 		}
 	}
-	holdsLastHead := document(s.entry.body, "body").raw() == `{"head":"`+s.heads[len(s.outcomes)]+`"}`
+	holdsLastHead := document(s.entry.body, "body").raw() == `{"head":"`+s.lastHead()+`"}`
 	if s.entry.kind != "status" || s.entry.policy != p.digest || !holdsLastHead || !slices.Contains(s.heads, p.seen) {
 		return nil, refuse("status.invalid")
 	}
@@ -115,6 +115,8 @@ func ReadStatus(data []byte, trust *Trust) (*Status, error) {
 	}
 	return s, nil
 }
+
+func (s *Status) lastHead() string { return s.heads[len(s.heads)-1] }
 
 func (c ceremony) revocation(p *policy) revocation {
 	r := revocation{commit: c.commit.digest, product: c.request.product, version: c.request.version, until: c.end(p)}
@@ -144,22 +146,29 @@ func Decide(statuses []*Status) (*Status, error) {
 	if len(statuses) == 0 {
 		return nil, nil
 	}
-	decides := *slices.MaxFunc(statuses, func(a, b *Status) int { // of equals, the first
+	decides := *slices.MaxFunc(statuses, func(a, b *Status) int {
 		return cmp.Or(
 			cmp.Compare(len(a.policy.lineage), len(b.policy.lineage)),
+			cmp.Compare(len(a.outcomes), len(b.outcomes)),
 			a.entry.at.Compare(b.entry.at),
 			a.signedAt.Compare(b.signedAt),
 		)
 	})
-	decides.revocations = nil
 	for _, s := range statuses {
 		isItsRoot := func(root envelope) bool { return root.digest == s.policy.root }
 		if !decides.policy.knows(s.policy.digest) || !slices.ContainsFunc(decides.roots, isItsRoot) {
 			return nil, refuse("policy.fork")
 		}
-		if s.policy.digest == decides.policy.digest {
-			decides.revocations = append(decides.revocations, s.revocations...)
+	}
+	decides.revocations = nil
+	for _, s := range statuses {
+		if s.policy.digest != decides.policy.digest {
+			continue
 		}
+		if !slices.Contains(decides.heads, s.lastHead()) {
+			return nil, refuse("log.fork")
+		}
+		decides.revocations = append(decides.revocations, s.revocations...)
 	}
 	return &decides, nil
 }

@@ -159,7 +159,7 @@ func (c ceremony) count(approvals []decision, rule *rule, p *policy) (own, passk
 	}
 	backed := len(persons) >= 2 || len(persons) == 1 && rule.quorum.seats() <= 2
 	for _, n := range rule.quorum {
-		if !backed || len(n.checks) > 0 && len(own[n.role]) == 0 {
+		if !backed || len(n.checks) > 0 && !slices.ContainsFunc(own[n.role], p.isPerson) {
 			delete(passkeys, n.role)
 		}
 	}
