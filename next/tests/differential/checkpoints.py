@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The forger's log: proofs, checkpoints and cosignatures, which can be changed before they are signed."""
+
+from collections.abc import Callable
+from datetime import datetime
+from hashlib import sha256
+
+from quorumseal.proofs.log.merkle import inclusion_path, node_hash
+from quorumseal.proofs.signatures.encodings import encode_base64
+from tests.differential.keys import Pen
+from tests.differential.stories import POLICY
+from tests.differential.values import Json, Meddler
+from tests.stage.documents import witness_name
+
+
+def prove_last(
+    leaves: list[bytes], cosigned: list[tuple[str, str]], meddle: Meddler, pen_of: Callable[[str], Pen]
+) -> list[Json]:
+    """Return proofs of the last leaf, each in a larger tree than the one before.
+
+    ``cosigned`` has the laptops of witnesses, with their times.
+    """
+    index, origin, proofs = len(leaves) - 1, POLICY.log.origin, []
+    for later, cosigners in enumerate(meddle("cosigners", [cosigned])):
+        tree = leaves + [bytes(32)] * later
+        text = meddle("checkpoint", f"{origin}\n{len(tree)}\n{encode_base64(_root(tree))}\n".encode())
+        note = text + b"\n" + _line(origin, pen_of("log"), b"\x01", b"", text)
+        for laptop, when in cosigners:
+            seconds = meddle("seconds", int(datetime.fromisoformat(when).timestamp()) % 2**64)
+            message, pen = b"cosignature/v1\ntime %d\n%b" % (seconds, text), pen_of(f"{laptop}/witness")
+            note += _line(witness_name(laptop), pen, b"\x04", seconds.to_bytes(8), message)
+        inclusion = [_root(tree[start:end]).hex() for start, end in inclusion_path(index, len(tree))]
+        checkpoint = meddle("note", note).decode(errors="replace")
+        proofs.append(meddle("proof", {"index": index, "inclusion": inclusion, "checkpoint": checkpoint}))
+    return proofs
+
+
+def _line(name: str, pen: Pen, kind: bytes, time: bytes, message: bytes) -> bytes:
+    hint = sha256(name.encode() + b"\n" + kind + pen.bare).digest()[:4]
+    return f"\N{EM DASH} {name} {encode_base64(hint + time + pen.sign(message))}\n".encode()
+
+
+def _root(leaves: list[bytes]) -> bytes:
+    if len(leaves) == 1:
+        return leaves[0]
+    middle = 1 << (len(leaves) - 1).bit_length() - 1
+    return node_hash(_root(leaves[:middle]), _root(leaves[middle:]))

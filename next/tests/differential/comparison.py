@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The answers of both verifiers to the same cases, and the figures."""
+
+from base64 import b64decode
+from collections import Counter
+from collections.abc import Callable, Iterable
+from datetime import datetime
+from functools import lru_cache
+from typing import Final
+
+from quorumseal.cli.refusals import exit_code_of
+from quorumseal.kernel.files import File
+from quorumseal.kernel.status import merge_statuses, open_status
+from quorumseal.kernel.trust import read_trust
+from quorumseal.kernel.verifier import Question, verify
+from quorumseal.refusal import Refusal
+from quorumseal.value import Value
+from tests.differential.mutants import make_mutant
+from tests.differential.values import Json
+
+_open_status: Final = lru_cache(maxsize=200)(open_status)
+"""It is pure, and many mutants have the status file of their story."""
+
+
+class Judgement(Value):
+    """What both said about the mutant of a seed."""
+
+    seed: int
+    places: tuple[str, ...]
+    python: Json
+    go: Json
+
+
+def judge_in_python(case: Json) -> Json:
+    """Answer as the Go judge does.  Any exception but a refusal is a defect, and passes through."""
+    files = (File(**{**each, "sha256": bytes.fromhex(each["sha256"])}) for each in case["files"])
+    question = Question(
+        files=tuple(files),
+        product=case["product"] or None,
+        version=case["version"] or None,
+        renamed=case["renamed"],
+        allow_break_glass=case["allow_break_glass"],
+    )
+    try:
+        trust = read_trust(b64decode(case["trust"]))
+        statuses = [_open_status(b64decode(each), trust) for each in case["statuses"]]
+        status = merge_statuses(statuses) if statuses else None
+        verify(
+            b64decode(case["bundle"]), trust, question, status=status, at=datetime.fromisoformat(case["at"])
+        )
+    except Refusal as refusal:
+        return {"exit": int(exit_code_of(refusal.code)), "code": refusal.code}
+    return {"exit": 0, "code": ""}
+
+
+def compare(seeds: Iterable[int], judge_in_go: Callable[[Json], Json]) -> list[Judgement]:
+    judgements = []
+    for seed in seeds:
+        mutant = make_mutant(seed)
+        try:
+            python, go = judge_in_python(mutant.case), judge_in_go(mutant.case)
+        except Exception as defect:
+            defect.add_note(f"make_mutant({seed}) repeats it")
+            raise
+        judgements.append(Judgement(seed=seed, places=mutant.places, python=python, go=go))
+    return judgements
+
+
+def describe(judgements: list[Judgement]) -> str:
+    answers = Counter(each.python["code"] or "verified" for each in judgements)
+    unlike = [each for each in judgements if each.python != each.go]
+    kinds: dict[str, list[int]] = {}
+    for each in unlike:
+        kind = f"{each.python['code'] or 'verified'} in Python, {each.go['code'] or 'verified'} in Go"
+        kinds.setdefault(kind, []).append(each.seed)
+    exits = sum(each.python["exit"] != each.go["exit"] for each in unlike)
+    return "\n".join(
+        (
+            f"{len(judgements):,} mutants: {exits} differ in exit code, {len(unlike) - exits} in code alone",
+            *(f"{len(seeds):7,} {kind}; seeds {seeds[:5]}" for kind, seeds in sorted(kinds.items())),
+            "Python's answers:",
+            *(f"{number:7,} {code}" for code, number in answers.most_common()),
+        )
+    )

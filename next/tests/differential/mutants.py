@@ -1,0 +1,188 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A seed chooses a story, one or two of its parts, and how each is changed."""
+
+from collections import Counter
+from functools import cache, partial
+from random import Random
+from typing import Any, Final
+
+from quorumseal.value import Value
+from tests.differential.forger import Forger
+from tests.differential.keys import odd_pen
+from tests.differential.spellings import JSON, NOTE, damage, respell
+from tests.differential.stories import ARTIFACTS, STORIES
+from tests.differential.values import Json, Kin, change_plausibly, change_text, change_wildly
+
+_DOCUMENTS: Final = {
+    "root": 5,
+    "policy": 14,
+    "request": 8,
+    "decision": 5,
+    "entry": 5,
+    "outcome": 3,
+    "status": 4,
+    "statement": 2,
+    "envelope": 2,
+    "proof": 1,
+    "bundle": 3,
+    "status-file": 2,
+    "trust": 3,
+}
+PLACES: Final = {
+    **_DOCUMENTS,
+    "payload": 3,
+    "checkpoint": 1,
+    "note": 3,
+    "bundle-bytes": 2,
+    "status-file-bytes": 1,
+    "trust-bytes": 3,
+    "story": 9,
+    "cast": 7,
+    "signers": 2,
+    "cosigners": 4,
+    "seconds": 1,
+    "revoked-key": 1,
+    "keys": 12,
+    "statuses": 1,
+    "time": 5,
+    "question": 6,
+}
+"""With their weights."""
+_STORY_WEIGHTS: Final = [(1 if code else 3) / len(story.split()) for story, code in STORIES.items()]
+"""Short stories are cheap, and in one that is refused anyway the refusal may hide the change."""
+_STEPS: Final = sorted({step for story in STORIES for step in story.split()})
+_SIGNERS: Final = ("alice", "bob", "bob/phone", "bob/2", "carol", "carol/phone", "rita", "ci", "scanner")
+_OTHER_KEYS: Final = ("alice/root", "bob/root", "carol/root", "log", "alice/witness", "release-key")
+_FAR_TIMES: Final = ("0001-01-02T00:00:00Z", "1970-01-01T00:00:00Z", "9999-12-31T23:59:59Z")
+_MARKS: Final = (" (1)", "(123)", "(1234)", "()", "  (1)", "(\u0661)", ".part", ".tmp", ".part.tmp", ".tmp\n")
+
+
+class Mutant(Value):
+    """A case, and where it differs from its story."""
+
+    story: str
+    places: tuple[str, ...]
+    case: Json
+
+
+def make_mutant(seed: int) -> Mutant:
+    chance = Random(seed)
+    places = chance.choices([*PLACES], [*PLACES.values()], k=chance.choice((1, 1, 1, 2)))
+    while True:
+        [story] = chance.choices([*STORIES], _STORY_WEIGHTS)
+        honest, turns = play_honestly(story)
+        if turns[places[0]]:
+            due = {place: chance.randrange(turns[place] or 1) for place in places}
+            case = Forger(_Meddler(due, _kin_by_story()[story], chance)).play(story)
+            if case != honest:
+                return Mutant(story=story, places=tuple(places), case=case)
+
+
+@cache
+def play_honestly(story: str) -> tuple[Json, Counter[str]]:
+    """Return a story's case, and how often each place comes."""
+    turns = Counter[str]()
+
+    def count(place: str, part: Any) -> Any:
+        turns[place] += 1
+        return part
+
+    return Forger(count).play(story), turns
+
+
+@cache
+def _kin_by_story() -> dict[str, Kin]:
+    by_field: dict[str, list[Any]] = {}
+
+    def learn(kin: Kin, place: str, part: Any) -> Any:
+        if place in _DOCUMENTS:
+            kin.learn(place, part)
+        return part
+
+    found = {story: Kin(by_field) for story in STORIES}
+    for story, kin in found.items():
+        Forger(partial(learn, kin)).play(story)
+    return found
+
+
+class _Meddler:
+    """It changes a place when its turn has come."""
+
+    def __init__(self, turns: dict[str, int], kin: Kin, chance: Random) -> None:
+        self._turns, self._kin, self._chance = turns, kin, chance
+        self._seen = Counter[str]()
+
+    def __call__(self, place: str, part: Any) -> Any:
+        is_due = self._turns.get(place) == self._seen[place]
+        self._seen[place] += 1
+        return _change(place, part, self._kin, self._chance) if is_due else part
+
+
+def _change(place: str, part: Any, kin: Kin, chance: Random) -> Any:
+    match place:
+        case _ if place in _DOCUMENTS:
+            is_wild = chance.random() < 0.4
+            return change_wildly(part, kin, chance) if is_wild else change_plausibly(place, part, kin, chance)
+        case _ if isinstance(part, bytes):
+            ways = NOTE if place in ("checkpoint", "note") else JSON
+            return damage(part, chance) if chance.random() < 0.3 else respell(part, ways, chance)
+        case "story":
+            return _insert(part, chance.choices([*_STEPS, *["status"] * 4], k=chance.randint(1, 4)), chance)
+        case "cast":
+            more = [chance.choice(("", "", "-")) + each for each in chance.choices(_SIGNERS, k=2)]
+            by = chance.choice((part[0], part[0], chance.choice(_SIGNERS)))
+            kept = [each for each in part[1:] if chance.random() < 0.8]
+            return [by, *_insert(kept, more[: chance.randint(0, 2)], chance)]
+        case "signers":
+            return _insert(part[chance.randint(0, 1) :], [chance.choice(_SIGNERS + _OTHER_KEYS)], chance)
+        case "cosigners":
+            laptops, times = ("alice", "bob", "carol", "mallory"), (part[0][0][1], kin.near_a_limit(chance))
+            lines = [(each, chance.choice(times)) for each in chance.sample(laptops * 2, 6)]
+            return [[*dict.fromkeys(lines[start::3])] for start in range(chance.randint(1, 3))]
+        case "seconds":
+            return chance.choice((0, 253_402_300_799, 253_402_300_800, 2**63 - 1, 2**63, 2**64 - 1))
+        case "revoked-key":
+            return chance.choice((*_SIGNERS, *_OTHER_KEYS, "alice/witness", "carol/witness"))
+        case "keys":
+            label = chance.choice(("bob", "bob", "bob", "carol", "rita", "bob/root", "log", "alice/witness"))
+            return {label: odd_pen(label, chance)}
+        case "statuses":
+            return _insert(part, play_honestly(chance.choice([*STORIES]))[0]["statuses"], chance)
+        case "time":
+            return chance.choice(_FAR_TIMES) if chance.random() < 0.1 else kin.near_a_limit(chance)
+        case "question":
+            return _ask_otherwise(part, chance)
+    raise ValueError(place)
+
+
+def _insert(items: list[Any], more: list[Any], chance: Random) -> list[Any]:
+    for each in more:
+        at = chance.randint(0, len(items))
+        items = [*items[:at], each, *items[at:]]
+    return items
+
+
+def _ask_otherwise(question: Json, chance: Random) -> Json:
+    in_folder = chance.random() < 0.3
+    indexes = chance.sample((0, 0, 1, 1, 2), chance.randint(0, 2))
+    files = [_any_file(index, in_folder, chance) for index in indexes]
+    others = {
+        "product": chance.choice(("", "gadget", "Widget")),
+        "version": chance.choice(("1.0", "1.0.0", "0.9")),
+        "allow_break_glass": False,
+    }
+    named = {name: value for name, value in others.items() if chance.random() < 0.25}
+    return {**question, **named, "files": files or question["files"], "renamed": chance.random() < 0.5}
+
+
+def _any_file(index: int, in_folder: bool, chance: Random) -> Json:
+    name, mark = ARTIFACTS[index].name, chance.choice(_MARKS)
+    others = (
+        name + mark,
+        name.replace(".", f"{mark}.", 1),
+        name.rpartition("/")[2],
+        change_text(name, chance),
+    )
+    path = chance.choice(("", "", "", "/", "dist/", "mac/", "x")) + chance.choice((name, name, *others))
+    content = ARTIFACTS[index if chance.random() < 0.8 else chance.randrange(len(ARTIFACTS))]
+    return {"path": path, "sha256": content.digest.sha256.hex(), "in_folder": in_folder}

@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+from collections import Counter
+from collections.abc import Callable
+from typing import Final
+
+import pytest
+
+from tests.differential.comparison import compare, describe, judge_in_python
+from tests.differential.mutants import PLACES, play_honestly
+from tests.differential.stories import STORIES
+from tests.differential.values import Json
+
+pytestmark = pytest.mark.slow
+
+FAULTS_OF_DOCUMENTS: Final = (
+    *("format.", "statement.", "root.", "policy.invalid"),
+    *("ceremony.", "request.invalid", "quorum.short"),
+)
+"""Among these codes verifiers may differ (section 6)."""
+
+
+def test_each_story_ends_as_the_specification_says(judge_in_go: Callable[[Json], Json]) -> None:
+    for judge in judge_in_python, judge_in_go:
+        assert {story: judge(play_honestly(story)[0])["code"] for story in STORIES} == STORIES
+
+
+@pytest.mark.parametrize("half", [0, 1], ids=["even seeds", "odd seeds"])
+def test_both_verifiers_agree_on_mutants(
+    half: int, judge_in_go: Callable[[Json], Json], count: Callable[..., int]
+) -> None:
+    judgements = compare(range(half, count(1500, deep=100_000), 2), judge_in_go)
+    print(describe(judgements))  # noqa: T201 - the figures, which -rP shows
+
+    assert [each for each in judgements if each.python["exit"] != each.go["exit"]] == []
+    unlike = [
+        (each.seed, each.python["code"], each.go["code"]) for each in judgements if each.python != each.go
+    ]
+    assert [
+        each for each in unlike if not all(code.startswith(FAULTS_OF_DOCUMENTS) for code in each[1:])
+    ] == []
+
+    # Agreement is cheap where all mutants fail in one way.
+    answers = Counter(each.python["code"] for each in judgements)
+    assert answers[""] > len(judgements) * 0.15
+    assert max(answers.values()) < len(judgements) * 0.35
+    assert len(answers) >= count(30, deep=38), "38 are all: the codes of a verifier, and none"
+    assert {place for each in judgements for place in each.places} == PLACES.keys()
