@@ -32,8 +32,8 @@ class Visit:
     """One consumer asks about one bundle, with up to two status files."""
 
     def __init__(self, years: Years) -> None:
-        self.years, self.story, story = years, years.story, years.story
-        eras = list(years.governance)
+        self.years, self.story = years, years.story
+        story, eras = years.story, list(years.governance)
         self.stolen = sorted([*years.gone, *story.sample(sorted(years.era.team), story.choice((0, 1, 2, 2)))])
         self.consumer = consumer = Consumer(
             pinned=story.choice((eras[0], eras[0], story.choice(eras), eras[-1])),
@@ -160,8 +160,9 @@ class Visit:
             f"they have a true status, signed by the {written.by} on {signed_at:%F};"
             f" recent: {numbers_of(recent)}"
         )
+        has_log_key = written.by == "log"
         status = Status(
-            snapshot.era, snapshot.entry.at, signed_at, (*snapshot.listed, *recent), written.by == "log"
+            snapshot.era, snapshot.entry.at, signed_at, snapshot.listed, tuple(recent), has_log_key
         )
         outcomes, requests = self.years.outcomes(snapshot.listed), [records[act].request for act in recent]
         return status, written.status_file(snapshot.entry, outcomes, signed_at, recent=requests)
@@ -182,7 +183,8 @@ class Visit:
         if outcomes == self.years.outcomes(snapshot.listed) or story.chance(0.8):
             entry, forgers = written.state(outcomes, at), self.stolen
             written.cosign(" ".join(forgers), at)
-        status = Status(snapshot.era, entry.at, at, snapshot.era.seen, forgers=frozenset(forgers))
+        listed = (*kept[:place], *[None] * len(invented), *kept[place:])
+        status = Status(snapshot.era, entry.at, at, listed, forgers=frozenset(forgers))
         return status, written.status_file(entry, outcomes, at)
 
     def _accepts(self, bundle: bytes, content: str) -> bool:

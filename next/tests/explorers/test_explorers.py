@@ -49,7 +49,7 @@ def test_after_years_old_keys_get_only_what_is_granted_and_honest_releases_stand
             *("a stale draft is refused", "a new log that forgets is refused"),
             *("a true status is passed over", "a forged status opens", "a forged status is passed over"),
             *("the trust file knows a later root", "the trust file knows a later policy"),
-            *("status.missing", "status.stale", "policy.expired", "policy.fork"),
+            *("status.missing", "status.stale", "policy.expired", "policy.fork", "log.fork"),
             *("it is revoked", "it is held", "a release lifts a revocation", "it was lost with a log"),
             *("it needed a revoked key", "it needed a revoked witness"),
             *("a break-glass has ended", "the people of a break-glass have left"),

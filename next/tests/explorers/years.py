@@ -32,10 +32,10 @@ from tests.stage.documents import (
 )
 from tests.stage.log import HonestWitness, WrittenLog
 
+DURATIONS: Final = {"break-glass": LASTS, "hold": LASTS}
 RULES: Final = tuple(
-    rule(action, [need("team", seats)], "team", requester_counts=True, lasts=lasts)
+    rule(action, [need("team", seats)], "team", requester_counts=True, lasts=DURATIONS.get(action))
     for action, seats in SEATS.items()
-    for lasts in [LASTS if action in ("break-glass", "hold") else None]
 )
 
 
@@ -106,7 +106,7 @@ class Years:
             lifts=frozenset(story.some(revocations, 0.4)),
         )
         if act.revokes and (releases := [each for each in self.records if not each.revokes]):
-            field = story.choice(("version", "content"))
+            field = story.choice(("version", "content"))  # either is enough to revoke the last release
             act = replace_fact(act, **{field: getattr(releases[-1], field)})
         self._tell(
             f"act {act.number}: {action} of {act.product} {act.version} with the bytes {act.content},"
@@ -157,11 +157,10 @@ class Years:
 
         # People sign what they knew some time ago, or could save.  If witnesses refuse that, they sign again.
         is_new_log = kind == "lost log"
-        known = (
-            story.some(self.listed, story.choice((0.5, 0.8)))
-            if is_new_log
-            else self.listed[: story.randint(0, len(self.listed))]
-        )
+        if is_new_log:
+            known = story.some(self.listed, story.choice((0.5, 0.8)))
+        else:
+            known = self.listed[: story.randint(0, len(self.listed))]
         if story.chance(0.15) or not self._adopt(replace_fact(new, seen=tuple(known)), is_new_log=is_new_log):
             self._adopt(replace_fact(new, seen=tuple(self.listed)), is_new_log=is_new_log)
 

@@ -68,11 +68,17 @@ class Status:
     era: Era
     as_of: datetime
     signed_at: datetime
-    tells: tuple[Act, ...]
-    """What it lists, and has as recent.  Of a forged one: what it must not be able to hide."""
+    listed: tuple[Act | None, ...]
+    """``None`` is a forgery."""
+    recent: tuple[Act, ...] = ()
     has_log_key: bool = True
     forgers: frozenset[str] | None = None
     """The stolen laptops that cosigned its list, if that is forged."""
+
+    @property
+    def tells(self) -> list[Act]:
+        """Not even a forged one can hide what its policy has seen."""
+        return [each for each in (*self.listed, *self.recent, *self.era.seen) if each is not None]
 
 
 @dataclass(frozen=True)

@@ -99,7 +99,10 @@ def _objections_of_trust(consumer: Consumer, statuses: Sequence[Status], era: Er
             yield "a required status is missing"
         if era.root < consumer.pinned.root:
             yield "the trust file knows a later root"
-    elif consumer.requires_status:
+        return
+    if any(each.era is status.era and each.listed != status.listed[: len(each.listed)] for each in statuses):
+        yield "two status files of one policy contradict each other"
+    if consumer.requires_status:
         if at - status.signed_at > timedelta(days=7):
             yield "a required status was signed over 7 days ago"
         if at - status.as_of > timedelta(days=30):
@@ -113,7 +116,7 @@ def _objections_of_trust(consumer: Consumer, statuses: Sequence[Status], era: Er
 def _objections(consumer: Consumer, statuses: Sequence[Status], act: Act) -> Iterator[str]:
     status = _deciding(statuses)
     newest = _newest(act.era, status)
-    if status and status.forgers is None and act.era is not newest and act not in status.tells:
+    if status and status.forgers is None and act.era is not newest and act not in status.listed:
         yield "it was lost with a log"
     void = {who for who, first in newest.revoked.items() if act.number >= first}
     if act.requester in void or len(act.approvers - void) < SEATS[act.action]:
@@ -141,7 +144,10 @@ def _applies(other: Act, release: Act, consumer: Consumer) -> bool:
 
 
 def _deciding(statuses: Sequence[Status]) -> Status | None:
-    return max(statuses, key=lambda each: (each.era.number, each.as_of, each.signed_at), default=None)
+    def progress(status: Status) -> tuple[int, int, datetime, datetime]:
+        return status.era.number, len(status.listed), status.as_of, status.signed_at
+
+    return max(statuses, key=progress, default=None)
 
 
 def _newest(era: Era, status: Status | None) -> Era:
