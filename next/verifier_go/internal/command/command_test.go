@@ -48,6 +48,18 @@ func TestScreenSaysThatAStatusWasPassedOverAndRevocationsAreUnknown(t *testing.T
 	expect(t, 0, "? Whether it was revoked since: give --status status.json\n! Passed over status.json", "widget.tar.gz")
 }
 
+func TestScreenWarnsOfWhatIsWeakerThanUsual(t *testing.T) {
+	for name, warning := range map[string]string{
+		"V7-newest-policy-would-allow-break-glass":  "! A break-glass: fewer people approved it, and it ends on 7 Jan 2027, 09:00 UTC",
+		"C5-waived-check-is-not-stated":             "! Checks that were waived: scan",
+		"C6-one-own-key-and-passkey-fill-two-seats": " (by passkey)",
+		"C4-machine-that-cannot-ask-has-seat":       " (a machine)",
+	} {
+		enter(t, name)
+		expect(t, 0, warning, "widget.tar.gz", "--allow-break-glass")
+	}
+}
+
 func TestRefusalHasTheAnswerTheNextStepAndTheCode(t *testing.T) {
 	enter(t, revoked)
 	expect(t, 4, `✗ Do not use widget.tar.gz: acme has revoked it.

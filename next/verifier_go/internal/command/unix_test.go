@@ -49,6 +49,7 @@ func TestAFilesNameCannotMoveTheCursorOrPoseAsTheAnswer(t *testing.T) {
 		}
 	}
 	check(2, name)
+	expect(t, 2, "(…"+strings.Repeat("a", 60)+": ", strings.Repeat("a", 200))
 	check(2, "-"+name)
 	must(t, os.WriteFile(name, nil, 0o600))
 	check(3, name)

@@ -15,6 +15,7 @@ import (
 	"math/big"
 	"reflect"
 	"strings"
+	"sync"
 
 	"filippo.io/edwards25519"
 )
@@ -99,8 +100,15 @@ func (k Key) signedEd25519(message, signature []byte) bool {
 		ed25519.Verify(bare, message, signature)
 }
 
+// ofPrimeOrder has the keys that passed. The check costs as much as a signature's, and one key may sign thousands
+// of the statements in a status file.
+var ofPrimeOrder sync.Map
+
 // hasPrimeOrder keeps one secret from standing behind several keys, and anybody from signing without one.
 func hasPrimeOrder(encoded []byte) bool {
+	if _, passed := ofPrimeOrder.Load(string(encoded)); passed {
+		return true
+	}
 	point, err := new(edwards25519.Point).SetBytes(encoded)
 	if err != nil || !bytes.Equal(point.Bytes(), encoded) || point.Equal(edwards25519.NewIdentityPoint()) == 1 {
 		return false
@@ -108,7 +116,11 @@ func hasPrimeOrder(encoded []byte) bool {
 	// L is no scalar, but L − 1 is: [L]A is neutral exactly if [L − 1]A is −A.
 	one, _ := edwards25519.NewScalar().SetCanonicalBytes([]byte{0: 1, 31: 0})
 	product := new(edwards25519.Point).ScalarMult(edwards25519.NewScalar().Negate(one), point)
-	return product.Equal(new(edwards25519.Point).Negate(point)) == 1
+	if product.Equal(new(edwards25519.Point).Negate(point)) != 1 {
+		return false
+	}
+	ofPrimeOrder.Store(string(encoded), nil)
+	return true
 }
 
 func (k Key) signedP256(message, der []byte) bool {
