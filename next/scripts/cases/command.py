@@ -100,6 +100,7 @@ CASES: Final[Table] = {
         "No path is named": SMALL_RELEASE.typing("--trust", TRUST, "--bundle", BUNDLE),
         "No trust file is named": SMALL_RELEASE.typing(ARTIFACT, "--bundle", BUNDLE),
         "An option is unknown": SMALL_RELEASE.option("--insecure"),
+        "The version is empty": SMALL_RELEASE.option("--version", ""),
         "The time is no time": _at("yesterday"),
         "The time has no zone": _at("2027-01-04T09:00:00"),
         "The file does not exist": SMALL_RELEASE.having({}, without=ARTIFACT),
@@ -111,6 +112,9 @@ CASES: Final[Table] = {
     ("command", "release.revoked"): {
         "The status beside has a revocation": RELEASED.having({STATUS: REVOKING}),
         "The kept status has a revocation": RELEASED.having({KEPT_STATUS: REVOKING}),
+        "The kept status is of a trust file with another ending": RELEASED.having(
+            {"acme.trust": RELEASED.files[TRUST], "acme.trust.status.json": REVOKING}, without=TRUST
+        ).typing(ARTIFACT, "--trust", "acme.trust", "--bundle", BUNDLE),
         "The kept status lies with a trust file elsewhere": _moved(
             RELEASED.having({KEPT_STATUS: REVOKING}), TRUST, KEPT_STATUS
         ).typing(ARTIFACT, "--trust", f"release/{TRUST}", "--bundle", BUNDLE),

@@ -70,7 +70,9 @@ CASES: Final[Table] = {
         "Brackets in a text are no levels": _value(b'"\\"%b"' % (b"[" * 40)),
         "A text has every escape": _value(rb'"\"\\\b\t\n\f\r\u0000\u001f"'),
         "A text has what other writers escape": _value('"/<>&\x7f\u2028\ufffd\uffff\U0001f600"'.encode()),
-        "Names are sorted by UTF-16": _notes('{"":0,"\U0001f600":0,"\uff21":0}'.encode()),
+        "Names are sorted by what they mean, not by their escapes": _notes(
+            b'{"":0,"\\n":0,"A":0,"a":0,"\x7f":0}'
+        ),
         "The trust file is indented": _trust(lambda data: _indented(data).replace(b"\n", b"\r\n") + b"\n"),
         "The trust file's names are in another order": _trust(_reversed),
         "The trust file has a needless escape": _trust(swap(b'"acme"', rb'"\u0061cme"')),
@@ -106,7 +108,7 @@ CASES: Final[Table] = {
         "The bundle has a line end": _bundle(_with_line_end),
         "The bundle has a space": _value(b" 0"),
         "The bundle's names are in another order": _bundle(_reversed),
-        "Names are sorted by code points": _notes('{"\uff21":0,"\U0001f600":0}'.encode()),
+        "A name is not ASCII": _notes('{"\u00e9":0}'.encode()),
         "A slash is escaped": _value(rb'"\/"'),
         "A letter is escaped": _value(rb'"\u00e9"'),
         "An escape is in upper case": _value(rb'"\u001F"'),

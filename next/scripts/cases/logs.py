@@ -195,6 +195,7 @@ LOGS: Final[Table] = {
     ("W4", ACCEPTED): {"Status entries hold the present head": BEGUN.status().release().status()},
     ("W4", "log.status"): {
         "A status hides a revocation": REVOKED.listing(*REVOKED.outcomes[:1]).status(),
+        "A status entry has no body": BEGUN.status(body=None),
         "A status adds an outcome": BEGUN.listing(STRANGE).status(),
     },
     ("W5", ACCEPTED): {

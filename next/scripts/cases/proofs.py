@@ -10,6 +10,7 @@ from quorumseal.value import replace
 from scripts.cases.edits import Edit, alter, drop, flip_last_bit, put, unchanged
 from scripts.cases.organisation import POLICY, founded
 from scripts.cases.scene import ACCEPTED, APPROVED, BUNDLE, RELEASED, WEEK, Scene, Table, under
+from scripts.cases.signatures import ED25519, NEUTRAL, schnorr
 from tests.stage.documents import DAY, START, log, witness_name
 from tests.stage.keys import key, secret
 
@@ -21,20 +22,21 @@ YEAR_10000: Final = 253_402_300_800
 TWO_OF_THREE: Final = under(founded(log=log("alice bob carol", 2))).ask().approve("alice carol")
 
 
-def _line(name: str, kind: bytes, label: str, signature: bytes) -> str:
-    hint = hashlib.sha256(name.encode() + b"\n" + kind + secret(label).public.raw).digest()[:4]
+def _line(name: str, kind: bytes, public: bytes, signature: bytes) -> str:
+    hint = hashlib.sha256(name.encode() + b"\n" + kind + public).digest()[:4]
     return f"— {name} {encode_base64(hint + signature)}\n"
 
 
 def _signature(text: str = TEXT, *, by: str = "log", name: str = ORIGIN, edit: Edit = unchanged) -> str:
-    return _line(name, b"\x01", by, edit(secret(by).sign(text.encode())))
+    return _line(name, b"\x01", secret(by).public.raw, edit(secret(by).sign(text.encode())))
 
 
 def _cosignature(
     text: str = TEXT, *, by: str = "alice", name: str = "", at: int = SECONDS, edit: Edit = unchanged
 ) -> str:
-    made = secret(f"{by}/witness").sign(f"cosignature/v1\ntime {at}\n{text}".encode())
-    return _line(witness_name(name or by), b"\x04", f"{by}/witness", edit(at.to_bytes(8) + made))
+    key_of_witness = secret(f"{by}/witness")
+    made = key_of_witness.sign(f"cosignature/v1\ntime {at}\n{text}".encode())
+    return _line(witness_name(name or by), b"\x04", key_of_witness.public.raw, edit(at.to_bytes(8) + made))
 
 
 def _note(note: str, scene: Scene = RELEASED) -> Scene:
@@ -68,6 +70,15 @@ def _witness_key(listed: Key, cosigning: str) -> Scene:
     return under(founded(log=changed)).ask().approve("alice carol").commit(cosigning)
 
 
+def _cosigned_by_weak_key(witnesses: str) -> Scene:
+    """alice's key is the neutral point, under which anybody can sign; these witnesses cosign, too."""
+    weak = replace(key("alice/witness"), public=encode_base64(ED25519.public.spki[:-32] + NEUTRAL))
+    scene, name = _witness_key(weak, witnesses), witness_name("alice")
+    made = schnorr(NEUTRAL, 0)(f"cosignature/v1\ntime {SECONDS}\n{scene.log.checkpoint.text}".encode())
+    line = _line(name, b"\x04", NEUTRAL, SECONDS.to_bytes(8) + made)
+    return scene.edit(BUNDLE, alter("proofs.0.checkpoint", lambda note: note + line))
+
+
 def _signed_by_p256() -> Scene:
     scene = _log_key(key("log/p256"))
     text = scene.log.checkpoint.text
@@ -93,6 +104,7 @@ CASES: Final[Table] = {
             _signature(), _cosignature(at=SECONDS + 10**7), _cosignature()
         ),
         "A witness's clock was behind the commit": APPROVED.commit("").wait(-DAY).cosign("alice").wait(DAY),
+        "A spare cosigner has a key of small order": _cosigned_by_weak_key("carol"),
         "A witness with an unusable key is not needed": _witness_key(UNUSABLE, "alice carol"),
     },
     ("L", "log.proof"): {
@@ -128,6 +140,7 @@ CASES: Final[Table] = {
         "A witness signed as a log does": _lines(
             _signature(), _signature(by="alice/witness", name=witness_name("alice"))
         ),
+        "The only cosigner has a key of small order": _cosigned_by_weak_key(""),
         "The policy lists no witness": under(founded(log=log(""))).release(),
         "The only cosigner's key has an unknown scheme": _witness_key(UNUSABLE, "alice"),
     },

@@ -157,6 +157,9 @@ CASES: Final[Table] = {
         "A release key is listed once": _release_key("release-key"),
     },
     ("P3", "policy.invalid"): {
+        "A root before the pinned one lists a name twice": _pinned_last(
+            founded(root=root_of("alice", "bob", "alice/2")).next(GOVERNORS, root=ROOT)
+        ),
         "A root lists a name twice": _governed(root_of("alice", "bob", "alice/2")),
         "A root lists a key for two people": _governed(
             root_of("alice", "bob", "carol", replace(signer("carol", "root"), name="dan"))

@@ -98,6 +98,8 @@ CASES: Final[Table] = {
     ("S1", "status.invalid"): {
         "The entry is a note": RELEASED.status(kind="note"),
         "The entry names another policy": RELEASED.status(policy=ELSEWHERE),
+        "The entry has no body": RELEASED.status(body=None),
+        "The entry holds more than the head": RELEASED.status(body={"head": RELEASED.head, "more": 1}),
         "The entry holds an earlier head": RELEASED.status(body={"head": FIRST_HEAD}),
         "A revocation is cut out of the outcomes": REVOKED.status().sign_status(drop("predicate.outcomes.1")),
         "A revocation is made to look like a release": REVOKED.status().sign_status(
@@ -218,7 +220,10 @@ CASES: Final[Table] = {
         "The bundle's policy follows the oldest allowed": _oldest(UNDER_SECOND, BEGUN),
         "Only the status has the oldest policy allowed": _oldest(RENEWED.status(), RENEWED),
     },
-    ("V1", "status.missing"): {"A required status is missing": _required(RELEASED)},
+    ("V1", "status.missing"): {
+        "A required status is missing": _required(RELEASED),
+        "Without a required status the bundle is not read": _required(RELEASED).having({BUNDLE: b"{"}),
+    },
     ("V1", "status.stale"): {
         "A required status does not know the bundle's policy": _required(
             UNDER_SECOND.status_of(BEGUN.status())

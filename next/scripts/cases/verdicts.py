@@ -32,6 +32,7 @@ from scripts.cases.scene import (
     under,
 )
 from tests.stage.documents import DAY, HOUR, log, names, need, revoked_keys, signer, subject
+from tests.stage.keys import key
 
 ALLOW: Final = "--allow-break-glass"
 OTHER_BYTES: Final = (subject(content=b"other\n"),)
@@ -82,6 +83,7 @@ INVENTED: Final = Outcome(
     commit=ELSEWHERE, revocation=Revocation(product="widget", version="1.0", artifacts=frozenset())
 )
 BOTH_LISTED: Final = RELEASED.change().change().listing(*RELEASED.outcomes * 2)
+RESCHEMED: Final = replace(signer("carol", "security"), keys=(replace(key("carol"), scheme="another"),))
 THIRD_SEAT: Final = replace(BREAK_GLASS, quorum=(need("engineering", 2), need("security")))
 WITH_PHONE: Final = under(
     founded(
@@ -233,6 +235,9 @@ CASES: Final[Table] = {
         "An approver has left": ALLOWED.change(signers=FIRST.signers_with(without="carol")).status(),
         "An approver has a new key": ALLOWED.change(
             signers=FIRST.signers_with(signer("carol/2", "security"))
+        ).status(),
+        "An approver's key has another scheme": ALLOWED.change(
+            signers=FIRST.signers_with(RESCHEMED)
         ).status(),
         "An approver has lost the role": ALLOWED.change(
             signers=FIRST.signers_with(signer("carol", ""))
