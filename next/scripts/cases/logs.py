@@ -105,7 +105,6 @@ LOGS: Final[Table] = {
     ("W2", "format.malformed"): {"A policy entry has no body": BEGUN.write("policy")},
     ("W2", "root.not_pinned"): {
         "The first policy is of another root": replace(BEGUN, pinned=ELSEWHERE),
-        "The witness trusts only a later root": replace(BEGUN, pinned=HANDED_OVER.log.governance.root.digest),
         "A retired root signs the next policy": HANDED_OVER.adopt(
             FIRST.next(GOVERNORS, history=HANDED_OVER.log.governance.policy.lineage)
         ),
@@ -200,6 +199,7 @@ LOGS: Final[Table] = {
     },
     ("W5", ACCEPTED): {
         "A new log inherits everything and goes on": _new_log(REVOKED, REVOKED.outcomes).release(version="2"),
+        "A new log inherits in another order": _new_log(REVOKED, REVOKED.outcomes[::-1]),
         "A new log drops a release of an earlier policy": _new_log(REVOKED.change(), REVOKED.outcomes[1:]),
         "A new log drops a hold that has just ended": _new_log(HELD.change().wait(3 * DAY)),
         "A new log knows of a lost policy and outcome": _new_log(
@@ -218,6 +218,7 @@ LOGS: Final[Table] = {
     ("W5", "log.outcomes"): {
         "A new log drops a revocation of an earlier policy": _new_log(REVOKED.change(), REVOKED.outcomes[:1]),
         "A new log drops a hold that is about to end": _new_log(HELD.change().wait(3 * DAY - TICK)),
+        "A new log drops an ended hold of the last policy": _new_log(HELD.wait(3 * DAY)),
         "A new log drops a release of the last policy": _new_log(RELEASED),
         "A new log makes a release of a revocation": _new_log(
             REVOKED.change(), [Outcome(commit=each.commit) for each in REVOKED.outcomes]

@@ -182,6 +182,9 @@ CASES: Final[Table] = {
         "The only own key is a machine's": TWO_SEATS.release("alice/phone rebuilder"),
         "The only own key is the requester's": TWO_SEATS.release("bob alice/phone carol/phone", "bob"),
         "The only own key counts in no role": TWO_SEATS.release("rita alice/phone carol/phone", "bob"),
+        "Only a machine states the check beside a passkey": CHECKED_TWICE.release(
+            "alice bob rebuilder dan/phone"
+        ),
         "A passkey alone states a check": CHECKED.release("alice carol/phone"),
         "A passkey is alone in a role whose check is waived": CHECKED.release(
             "alice carol/phone", waivers=SCAN

@@ -179,11 +179,8 @@ CASES: Final[Table] = {
             GOOD.change().status(), REVOKED.status()
         ),
         "The deciding status has a later root": _keeping(HANDED_OVER.status(), LISTED),
-        "The kept status has the later entry": _keeping(
-            RELEASED.wait(2 * HOUR).status_of(WITHOUT_IT), RELEASED.wait(2 * HOUR).status()
-        ),
-        "The longer lineage has the earlier entry": _keeping(
-            RELEASED.wait(HOUR).status_of(WITHOUT_IT), RENEWED.status()
+        "More outcomes decide before a later entry": _keeping(
+            RELEASED.wait(HOUR).status_of(WITHOUT_IT), LISTED
         ),
         "The kept status was signed later": _keeping(FRESH.wait(2 * WEEK), _signed_after(LISTED, 2 * WEEK)),
         "The kept status is stale beside a fresh one": _keeping(
@@ -191,7 +188,23 @@ CASES: Final[Table] = {
         ),
     },
     ("S4", "release.unlisted"): {
-        "The later status does not list the release": _keeping(LISTED.wait(HOUR), WITHOUT_IT)
+        "A longer lineage decides before more outcomes": _keeping(
+            RELEASED.release(version="1.1").wait(HOUR).status(), RENEWED.status()
+        ),
+        "A later entry decides before a later signature": _keeping(
+            _signed_after(RELEASED.status_of(BEGUN.status()), DAY).wait(DAY), WITHOUT_IT
+        ),
+    },
+    ("S4", "status.stale"): {
+        "A fresh status has fewer outcomes than the kept one": _keeping(
+            _required(GOOD.wait(MONTH).status()), GOOD.release(version="1.1").status()
+        )
+    },
+    ("S4", "log.fork"): {
+        "Two statuses have rival outcomes": _keeping(LISTED, BEGUN.release(version="1.1").status()),
+        "The longer list leaves a revocation out": _keeping(
+            GOOD.release(version="1.1").release(version="1.2").status(), REVOKED.status()
+        ),
     },
     ("S4", "release.revoked"): {
         "Only the older kept status has the revocation": _keeping(GOOD.wait(HOUR).status(), REVOKED.status()),
