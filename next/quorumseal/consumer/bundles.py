@@ -4,13 +4,12 @@
 import binascii
 import os
 import re
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import suppress
+from collections.abc import Iterator, Mapping
 from itertools import islice
 from typing import Final
 
 from quorumseal.cli.files import read_bytes, reading
-from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject, read_payload
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_payload
 from quorumseal.kernel.files import without_browser_marks
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
@@ -22,8 +21,7 @@ SUFFIX: Final = ".quorumseal.json"
 MAX_BUNDLES: Final = 10_000
 MAX_BYTES_SEARCHED: Final = 64 << 20
 MAX_BUNDLES_TRIED: Final = 100
-MAX_BYTES_TRIED: Final = 2 << 20
-"""Beside the first, which may be of any size."""
+MAX_BYTES_TRIED: Final = 8 << 20
 
 _FIRST_PAYLOAD: Final = b'"payload":"'
 """A bundle has one spelling, in which the request's comes first.  So a search parses no bundle."""
@@ -36,35 +34,25 @@ def find_bundles(folder: str, question: Question) -> list[str]:
         return list(sizes)
     require(len(sizes) <= MAX_BUNDLES and sum(sizes.values()) <= MAX_BYTES_SEARCHED, "usage.bundles")
     payloads = {path: _peek_at_request(path) for path in sorted(sizes, key=os.fsencode)}
-    named = {"product": question.product, "version": question.version}
-
-    def requests_with(text: bytes, fits: Callable[[Subject], bool]) -> Iterator[tuple[str, Request]]:
-        texts = [
-            text,
-            *(os.fsencode(f'"{field}":"{value}"') for field, value in named.items() if value is not None),
-        ]
-        likely = {path: each for path, each in payloads.items() if all(part in each for part in texts)}
-        for path, request in _read_requests(likely, sizes):
-            is_named = question.product in (None, request.product) and question.version in (
-                None,
-                request.version,
-            )
-            if is_named and any(map(fits, request.artifacts)):
-                yield path, request
-
     first = question.files[0]
-    same_bytes = dict(
-        requests_with(first.sha256.hex().encode(), lambda each: each.digest.sha256 == first.sha256)
-    )
-    if same_bytes:
-        return sorted(same_bytes, key=lambda path: same_bytes[path].action is not Action.RELEASE)
 
-    # None of these can be accepted, so the first is enough to say why.
+    def requests_with(text: str) -> Iterator[tuple[str, Request]]:
+        return _read_requests(_mentioning(payloads, text, question), sizes, question)
+
+    actions = {
+        path: request.action
+        for path, request in requests_with(first.sha256.hex())
+        if any(each.digest.sha256 == first.sha256 for each in request.artifacts)
+    }
+    if actions:
+        return sorted(actions, key=lambda path: actions[path] is not Action.RELEASE)
+
+    # None of the rest can be accepted, so the first is enough to say why.
     name = first.path.rpartition("/")[2]
-    same_name = requests_with(
-        os.fsencode(name).replace(b'"', rb"\""), lambda each: each.name.rpartition("/")[2] == name
-    )
-    return [path for path, _ in islice(same_name, 1)]
+    for path, request in requests_with(name):
+        if any(each.name.rpartition("/")[2] == name for each in request.artifacts):
+            return [path]
+    return []
 
 
 def check_bundle_name(path: str, request: Request) -> None:
@@ -100,10 +88,25 @@ def _peek_at_request(path: str) -> bytes:
         return b""
 
 
-def _read_requests(payloads: Mapping[str, bytes], sizes: Mapping[str, int]) -> Iterator[tuple[str, Request]]:
+def _mentioning(payloads: Mapping[str, bytes], text: str, question: Question) -> dict[str, bytes]:
+    """Drop most of those that cannot fit, without parsing them.  JSON escapes the quotes in a name."""
+    parts = [
+        os.fsencode(each.replace('"', r"\"")) for each in (text, question.product, question.version) if each
+    ]
+    return {path: payload for path, payload in payloads.items() if all(part in payload for part in parts)}
+
+
+def _read_requests(
+    payloads: Mapping[str, bytes], sizes: Mapping[str, int], question: Question
+) -> Iterator[tuple[str, Request]]:
+    """Yield those of the product and version that are asked for."""
     spent = 0
     for tried, (path, payload) in enumerate(payloads.items()):
-        spent += sizes[path] if tried else 0
+        spent += sizes[path]
         require(tried < MAX_BUNDLES_TRIED and spent <= MAX_BYTES_TRIED, "usage.bundles")
-        with suppress(Refusal):
-            yield path, read_payload(payload, Request)
+        try:
+            request = read_payload(payload, Request)
+        except Refusal:
+            continue
+        if question.product in (None, request.product) and question.version in (None, request.version):
+            yield path, request

@@ -101,7 +101,7 @@ def _choose_status(offered: VerifiedStatus, kept: VerifiedStatus, at: datetime) 
     """S4.  Only one is kept, so it must be the one that decides, and have all revocations that count."""
     merged = merge_statuses([offered, kept])
     require(offered.follows(kept), "policy.too_old")
-    if (merged.as_of, merged.signed_at) != (offered.as_of, offered.signed_at):
+    if replace(merged, revocations=offered.revocations) != offered:
         return kept
     for outcome in merged.revocations - offered.revocations:
         if (forgotten := outcome.revocation) and forgotten.holds_at(at):

@@ -120,7 +120,7 @@ def verify_paths(paths: Sequence[str], trust: str, terms: Terms, progress: Progr
 
 
 def judge(files: tuple[File, ...], beside: str, known: Knowledge, terms: Terms) -> Verified:
-    """Return what the first bundle that is accepted proves; otherwise refuse as the first by name does."""
+    """Verify hashed files by the bundle that is named, or else by those in the folder ``beside``."""
     question = Question(
         files=files,
         product=terms.product,
@@ -128,17 +128,11 @@ def judge(files: tuple[File, ...], beside: str, known: Knowledge, terms: Terms) 
         renamed=terms.renamed,
         allow_break_glass=terms.allow_break_glass,
     )
-    refusals: dict[str, ExplainedError] = {}
     try:
         with explaining(organisation=known.trust.organisation):
             bundles = find_bundles(beside, question) if terms.bundle is None else [terms.bundle]
             require(bool(bundles), "bundle.missing")
-        for bundle in bundles:
-            try:
-                return _judge_by(bundle, question, known, terms.at)
-            except ExplainedError as refusal:
-                refusals[bundle] = refusal
-        raise refusals[min(refusals, key=os.fsencode)]
+        return _try_in_turn(bundles, question, known, terms.at)
     except ExplainedError as refusal:
         refusal.warnings += known.warnings
         raise
@@ -152,6 +146,18 @@ def folder_of(path: str) -> str:
 
 def name_paths(paths: Sequence[str]) -> str:
     return as_word(paths[0]) if len(paths) == 1 else "these files"
+
+
+def _try_in_turn(bundles: Sequence[str], question: Question, known: Knowledge, at: datetime) -> Verified:
+    """Return what the first bundle that is accepted proves; otherwise refuse as the first by name does."""
+    first_by_name, refusals = min(bundles, key=os.fsencode), []
+    for bundle in bundles:
+        try:
+            return _judge_by(bundle, question, known, at)
+        except ExplainedError as refusal:
+            if bundle == first_by_name:  # only this one: a traceback keeps the whole bundle in memory
+                refusals.append(refusal)
+    raise refusals[0]
 
 
 def _judge_by(bundle: str, question: Question, known: Knowledge, at: datetime) -> Verified:

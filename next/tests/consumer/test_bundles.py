@@ -78,10 +78,7 @@ def test_what_is_no_bundle_hides_no_bundle(downloads: Downloads) -> None:
 def test_beyond_a_limit_the_bundle_must_be_named(
     downloads: Downloads, monkeypatch: pytest.MonkeyPatch, limit: str
 ) -> None:
-    size = len(downloads.bundle)
-    monkeypatch.setattr(
-        bundles, limit, {"MAX_BYTES_SEARCHED": 2 * size, "MAX_BYTES_TRIED": size}.get(limit, 2)
-    )
+    monkeypatch.setattr(bundles, limit, 2 * len(downloads.bundle) if "BYTES" in limit else 2)
     downloads.put("a.quorumseal.json", downloads.bundle)
     assert downloads.answer() == (0, None)
     downloads.put("b.quorumseal.json", downloads.bundle)

@@ -3,6 +3,7 @@
 
 import os
 
+from tests.stage.acme import Acme
 from tests.stage.documents import DAY
 from tests.stage.downloads import Downloads
 from tests.stage.table import for_each_row
@@ -91,3 +92,12 @@ def test_when_the_server_fails_only_a_fresh_kept_status_helps(downloads: Downloa
         assert (ran.exit, "HTTP status 503" in ran.text, "secret" in ran.text) == (0, True, False)
         downloads.acme.now += 8 * DAY
         assert downloads.answer() == STALE
+
+
+def test_a_status_beside_from_another_log_than_the_kept_one_is_not_passed_over(downloads: Downloads) -> None:
+    other = Acme()
+    other.release(version="6.6")
+    downloads.put("trust.status.json", downloads.acme.status())
+    downloads.put("status.json", other.status())
+    assert downloads.answer() == (3, "log.fork")
+    assert "two histories of acme's log" in downloads.verify().text
