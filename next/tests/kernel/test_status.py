@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from quorumseal.kernel.documents import write_file
 from quorumseal.kernel.entries import Entry, EntryType, Outcome, Revocation, heads_of
+from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.status import (
     RecentCeremony,
     Status,
@@ -148,6 +149,14 @@ def test_a_status_is_fresh_up_to_the_millisecond(
             "a longer lineage, though older",
             replace(PROVEN, policy=SECOND, as_of=START - DAY, signed_at=START),
         ),
+        (
+            "a longer lineage, though fewer outcomes",
+            replace(PROVEN, policy=SECOND, commits=(), heads=HEADS[:1]),
+        ),
+        (
+            "more outcomes, though older",
+            replace(PROVEN, commits=(*PROVEN.commits, FOREIGN), heads=(*HEADS, FOREIGN), as_of=START - DAY),
+        ),
         ("a later entry, though signed earlier", replace(PROVEN, as_of=START + TICK, signed_at=START)),
         ("signed later", replace(PROVEN, signed_at=PROVEN.signed_at + TICK)),
     ],
@@ -156,11 +165,16 @@ def test_the_newest_of_several_decides(case: str, newer: VerifiedStatus) -> None
     assert merge_statuses([PROVEN, newer]) == merge_statuses([newer, PROVEN]) == newer, case
 
 
-def test_among_equals_the_first_decides_with_the_revocations_of_all() -> None:
-    other = replace(PROVEN, commits=(), revocations=frozenset({replace(OUTCOMES[1], commit=FOREIGN)}))
-    assert merge_statuses([PROVEN, other]) == replace(
-        PROVEN, revocations=PROVEN.revocations | other.revocations
-    )
+def test_the_revocations_of_all_files_under_the_deciding_policy_count() -> None:
+    recent = frozenset({replace(OUTCOMES[1], commit=FOREIGN)})
+    earlier = replace(PROVEN, commits=(), heads=HEADS[:1], revocations=recent)
+    assert merge_statuses([earlier, PROVEN]) == replace(PROVEN, revocations=PROVEN.revocations | recent)
+
+
+@for_each_row("policy, expected", [(FIRST.policy, "log.fork"), (SECOND, OK)])
+def test_files_under_the_deciding_policy_are_of_one_list(policy: Policy, expected: str) -> None:
+    forked = replace(PROVEN, heads=(*HEADS[:2], FOREIGN))
+    assert answer(merge_statuses, [forked, replace(PROVEN, policy=policy, as_of=LATE)]) == expected
 
 
 def test_revocations_under_an_earlier_policy_are_dropped() -> None:
