@@ -120,6 +120,8 @@ class Forger:
                 self._witnesses = ["alice", "bob", "carol"]
             case "days":
                 self._now += 4 * DAY
+            case "weeks":
+                self._now += 21 * DAY
             case _:
                 raise ValueError(step)
 

@@ -68,6 +68,8 @@ STORIES: Final = {
     "release recent-hold status status": "release.held",
     "release forget status": "release.unlisted",
     "break-glass days": "release.lapsed",
+    "weeks release": "policy.expired",
+    "require release weeks status": "policy.expired",
     "require release": "status.missing",
     "require status policy release": "status.stale",
     "policy status fork release": "policy.fork",
