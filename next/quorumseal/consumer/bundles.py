@@ -21,7 +21,7 @@ SUFFIX: Final = ".quorumseal.json"
 MAX_BUNDLES: Final = 10_000
 MAX_BYTES_SEARCHED: Final = 64 << 20
 MAX_BUNDLES_TRIED: Final = 100
-MAX_BYTES_TRIED: Final = 8 << 20
+MAX_BYTES_TRIED: Final = 2 << 20
 
 _FIRST_PAYLOAD: Final = b'"payload":"'
 """A bundle has one spelling, in which the request's comes first.  So a search parses no bundle."""
