@@ -22,7 +22,7 @@ class Knowledge(Value):
     """Whom a consumer trusts, and what has happened there."""
 
     trust: Trust
-    """With ``status_required`` as it holds for this run."""
+    """Without ``status_url``, if the consumer stays offline."""
     status: VerifiedStatus | None
     """All of them, merged."""
     looks_beside: bool
@@ -32,8 +32,9 @@ class Knowledge(Value):
 def gather_knowledge(trust_path: str, status_path: str | None, *, offline: bool) -> Knowledge:
     """Open the trust file, the named or fetched status, and the kept one."""
     trust = read_trust_file(trust_path)
-    url = None if offline else trust.status_url
-    trust = replace(trust, status_required=trust.status_required or url is not None)
+    if offline:
+        trust = replace(trust, status_url=None)
+    url = trust.status_url
     statuses, warnings = [], []
     if status_path is not None:
         statuses.append(read_status_file(status_path, trust))

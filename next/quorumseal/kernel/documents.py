@@ -78,7 +78,7 @@ def write_file(document: Document) -> bytes:
 
 
 def read_payload(payload: bytes, kind: type[_Predicate]) -> _Predicate:
-    """Return a document that is about no artifact.  Call this only once you know whose bytes they are."""
+    """Return a document whose subjects are ``NOTHING``.  First find out whose bytes they are."""
     return read_payload_about(payload, {kind: NOTHING})
 
 

@@ -70,6 +70,8 @@ def append(ledger: Ledger, entry: Entry, *, at: datetime) -> Ledger:
             ledger = _continue(ledger, entry)
         case EntryType.STATUS:
             require(entry.holds_head(ledger.head), "log.status")  # W4
+        case _:
+            pass  # a note, for the coordinator's own rules
     return _record(ledger, entry, at)
 
 

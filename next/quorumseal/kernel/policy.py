@@ -12,8 +12,8 @@ from quorumseal.proofs.strict_json.objects import Between, Digest, JsonObject, N
 from quorumseal.refusal import require
 
 MAX_TEMPORARY_TIME: Final = timedelta(days=14)
-MIN_SEATS_WITH_REQUESTER: Final = 2
-"""Or in a temporary rule: nobody acts alone."""
+MIN_SEATS_FOR_TWO_PEOPLE: Final = 2
+"""In a temporary rule, and where the requester counts: nobody acts alone."""
 MAX_WITNESSES: Final = 64
 MAX_WITNESS_THRESHOLD: Final = 32
 
@@ -73,7 +73,7 @@ class Rule(JsonObject):
         require((self.lasts is not None) == self.action.is_temporary, "policy.invalid")
         require(self.lasts is None or timedelta(0) < self.lasts <= MAX_TEMPORARY_TIME, "policy.invalid")
         if self.action.is_temporary or self.requester_counts:
-            require(count_seats(self.quorum) >= MIN_SEATS_WITH_REQUESTER, "policy.invalid")
+            require(count_seats(self.quorum) >= MIN_SEATS_FOR_TWO_PEOPLE, "policy.invalid")
 
 
 class Witness(JsonObject):

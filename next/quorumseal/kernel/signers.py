@@ -84,6 +84,7 @@ class Roster(Predicate):
 
     @property
     def keys(self) -> tuple[Key, ...]:
+        """All that it lists; a policy has more than its signers'."""
         return tuple(key for signer in self.signers for key in signer.keys)
 
     @property

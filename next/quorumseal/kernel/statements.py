@@ -71,6 +71,6 @@ class Approval(Decision):
 
 
 class Rejection(Decision):
-    """A no, which is final.  In no role it only withdraws its signer; by a requester it cancels."""
+    """A no, which is final.  It cancels, vetoes, or only leaves its signer out (C3)."""
 
     TYPE = "https://quorumseal.dev/rejection/v1"

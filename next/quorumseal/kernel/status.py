@@ -64,7 +64,7 @@ class VerifiedStatus(Value):
         """Whether its policy is that one or a later one.  A retired root can copy a history, but no root."""
         return other.policy.digest in self.policy.lineage and other.policy.root in self.roots
 
-    def heads_after(self, commit: str) -> frozenset[str]:
+    def heads_containing(self, commit: str) -> frozenset[str]:
         """Return the heads within which a commit lies; none if it is not listed."""
         if commit not in self.commits:
             return frozenset()

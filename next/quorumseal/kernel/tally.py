@@ -6,14 +6,18 @@ from collections.abc import Iterable, Mapping, Set
 from typing import Final, TypeAlias
 
 from quorumseal.kernel.ceremony import Ceremony
-from quorumseal.kernel.policy import Policy, Rule
+from quorumseal.kernel.policy import Action, Policy, Rule
 from quorumseal.kernel.quorum import Need, count_seats, fill_seats
+from quorumseal.kernel.signers import Signer
 from quorumseal.kernel.statements import Approval, Rejection
 from quorumseal.refusal import require
 from quorumseal.value import Value
 
-MIN_OWN_KEYS_BESIDE_PASSKEYS: Final = 2
-"""Persons; one is enough where a rule has no more seats than that."""
+MIN_PERSONS_BESIDE_PASSKEYS: Final = 2
+MAX_SEATS_FOR_ONE_BESIDE_PASSKEYS: Final = 2
+"""A rule this small has room for no passkey beside two persons, so one is enough."""
+_NEWCOMER: Final = "a newcomer"
+"""No signer's name: it has a space."""
 
 _Roles: TypeAlias = Mapping[str, Set[str]]
 """By a signer's name."""
@@ -27,13 +31,13 @@ class Seats(Value):
     signers: tuple[str, ...]
     """Who sits here.  Nobody sits twice, and spare approvals sit nowhere."""
     awaited: tuple[str, ...]
-    """Who has not decided, and could fill one more seat by approving in this role."""
+    """Who has not decided and may approve here, if a person's approval here would fill one more seat."""
 
 
 class Tally(Value):
     """How a ceremony stands under a policy."""
 
-    request_counts: bool
+    request_is_valid: bool
     cancelled_by: tuple[str, ...] = ()
     vetoed_by: tuple[str, ...] = ()
     seats: tuple[Seats, ...] = ()
@@ -46,7 +50,7 @@ class Tally(Value):
 
     @property
     def is_approved(self) -> bool:
-        return self.request_counts and not (self.cancelled_by or self.vetoed_by or self.short_roles)
+        return self.request_is_valid and not (self.cancelled_by or self.vetoed_by or self.short_roles)
 
 
 def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> Tally:
@@ -54,7 +58,7 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
     request = ceremony.request
     rule = policy.find_rule(request.action, request.product)
     if rule is None or ceremony.request_key.id in void or not _may_request(ceremony, policy, rule):
-        return Tally(request_counts=False)
+        return Tally(request_is_valid=False)
 
     # C3.
     rejected: dict[str, set[str]] = defaultdict(set)
@@ -68,16 +72,17 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
         left_out |= request.requesters
 
     # C5 and C6.
-    own, on_page = _roles_of_approvals(ceremony, policy, rule, left_out, void)
-    roles_of = _add_passkeys(own, on_page, policy, rule)
+    own, by_passkey = _roles_of_approvals(ceremony, policy, rule, left_out, void)
+    persons = policy.persons | {_NEWCOMER}
 
     # C7.
-    seated = fill_seats(rule.quorum, roles_of)
+    seated = fill_seats(rule.quorum, _add_passkeys(own, by_passkey, persons, rule))
     decided = left_out | {each.decision.signer for each in ceremony.decisions}
 
     def seats_of(need: Need) -> Seats:
-        has_room = len(fill_seats(rule.quorum, {**roles_of, "": {need.role}})) > len(seated)
-        members = {signer.name for signer in policy.signers if need.role in signer.roles and signer.keys}
+        one_more = _add_passkeys({**own, _NEWCOMER: {need.role}}, by_passkey, persons, rule)
+        has_room = len(fill_seats(rule.quorum, one_more)) > len(seated)
+        members = {each.name for each in policy.signers if need.role in each.roles and _can_sign(each, rule)}
         return Seats(
             role=need.role,
             threshold=need.threshold,
@@ -86,7 +91,7 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
         )
 
     return Tally(
-        request_counts=True,
+        request_is_valid=True,
         cancelled_by=_sorted(request.requesters & rejected.keys()),
         vetoed_by=_sorted(name for name, roles in rejected.items() if roles & rule.veto),
         seats=tuple(map(seats_of, rule.quorum)),
@@ -95,7 +100,7 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
 
 
 def check_approved(tally: Tally) -> None:
-    require(tally.request_counts, "request.invalid")
+    require(tally.request_is_valid, "request.invalid")
     require(not tally.cancelled_by, "ceremony.cancelled", signers=tally.cancelled_by)
     require(not tally.vetoed_by, "ceremony.vetoed", signers=tally.vetoed_by)
     require(not tally.short_roles, "quorum.short", roles=tally.short_roles)
@@ -122,7 +127,7 @@ def _roles_of_approvals(
 ) -> tuple[_Roles, _Roles]:
     """C5.  Return the roles in which signers approved by their own keys, and those by passkeys."""
     own: dict[str, set[str]] = defaultdict(set)
-    on_page: dict[str, set[str]] = defaultdict(set)
+    by_passkey: dict[str, set[str]] = defaultdict(set)
     for each in ceremony.decisions:
         yes = each.decision
         if not isinstance(yes, Approval) or yes.signer in left_out or each.key.id in void:
@@ -132,22 +137,26 @@ def _roles_of_approvals(
             if need.role not in roles:
                 continue
             if each.key.is_passkey:  # a page makes no checks, whatever it states
-                on_page[yes.signer].add(need.role)
+                by_passkey[yes.signer].add(need.role)
             elif need.checks <= yes.checks | ceremony.request.waivers:
                 own[yes.signer].add(need.role)
-    return dict(own), dict(on_page)
+    return dict(own), dict(by_passkey)
 
 
-def _add_passkeys(own: _Roles, on_page: _Roles, policy: Policy, rule: Rule) -> _Roles:
+def _add_passkeys(own: _Roles, by_passkey: _Roles, persons: Set[str], rule: Rule) -> _Roles:
     """C6.  A changed page can get any passkey to sign, so persons must have looked on their own machines."""
-    is_small = count_seats(rule.quorum) <= MIN_OWN_KEYS_BESIDE_PASSKEYS
-    persons = policy.persons & own.keys()
-    if len(persons) < (1 if is_small else MIN_OWN_KEYS_BESIDE_PASSKEYS):
+    looked = persons & own.keys()
+    is_small = count_seats(rule.quorum) <= MAX_SEATS_FOR_ONE_BESIDE_PASSKEYS
+    if len(looked) < (1 if is_small else MIN_PERSONS_BESIDE_PASSKEYS):
         return own
-    checked = {role for name in persons for role in own[name]}
+    checked = {role for name in looked for role in own[name]}
     unchecked = {need.role for need in rule.quorum if need.checks} - checked
-    added = {name: {*own.get(name, ()), *(roles - unchecked)} for name, roles in on_page.items()}
+    added = {name: {*own.get(name, ()), *(roles - unchecked)} for name, roles in by_passkey.items()}
     return {**own, **added}
+
+
+def _can_sign(signer: Signer, rule: Rule) -> bool:
+    return any(not key.is_passkey or rule.action is not Action.BREAK_GLASS for key in signer.keys)
 
 
 def _sorted(names: Iterable[str]) -> tuple[str, ...]:

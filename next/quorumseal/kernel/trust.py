@@ -22,6 +22,11 @@ class Trust(Document):
     max_signed_age: timedelta
     max_witnessed_age: timedelta
 
+    @property
+    def requires_status(self) -> bool:
+        """S2.  A consumer who chooses to stay offline drops ``status_url``."""
+        return self.status_required or self.status_url is not None
+
 
 def read_trust(data: bytes) -> Trust:
     """People edit this file, and nobody hashes it, so it may be spelt in any way."""

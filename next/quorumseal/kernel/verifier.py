@@ -60,7 +60,7 @@ def verify(
 ) -> VerifiedRelease:
     """Return the release that a bundle proves these files to be; refuse otherwise."""
     # V1.  The newest policy at hand follows from the pinned root, and vouches for the bundle's.
-    if trust.status_required:
+    if trust.requires_status:
         if status is None:
             raise Refusal("status.missing")
         check_fresh(status, trust, at=at)
@@ -116,7 +116,7 @@ def _open_policies(
     # The status moves the pin, so a retired root cannot claim to come later.
     policy = open_policy(signed, status.policy.root)
     require(status.policy.digest in policy.lineage, "policy.fork")
-    require(not trust.status_required, "status.stale", dated=status.as_of)
+    require(not trust.requires_status, "status.stale", dated=status.as_of)
     return policy, policy
 
 
@@ -132,7 +132,7 @@ def _check_is_asked_for(request: Request, question: Question) -> None:
 
 
 def _check_listed(commit: Commit, status: VerifiedStatus, newest: Policy) -> None:
-    policy, within = commit.ceremony.policy, status.heads_after(commit.entry.digest)
+    policy, within = commit.ceremony.policy, status.heads_containing(commit.entry.digest)
     if within:
         # Beyond what the root has seen, dishonest witnesses could list what people who left have forged.
         require(newest.seen in within or policy.digest in newest.lineage[-2:], "release.unlisted")
@@ -142,7 +142,7 @@ def _check_listed(commit: Commit, status: VerifiedStatus, newest: Policy) -> Non
 
 def _find_void_keys(commit: Commit, status: VerifiedStatus, newest: Policy) -> frozenset[str]:
     """A commit that is not listed is under the newest policy, which lists no key that it revokes (P3)."""
-    within = status.heads_after(commit.entry.digest)
+    within = status.heads_containing(commit.entry.digest)
     return frozenset(key.id for key in newest.revoked_keys if key.good_until not in within)
 
 

@@ -14,7 +14,7 @@ from quorumseal.kernel.status import merge_statuses, open_status
 from quorumseal.kernel.trust import read_trust
 from quorumseal.kernel.verifier import Question, verify
 from quorumseal.refusal import Refusal
-from quorumseal.value import Value
+from quorumseal.value import Value, replace
 from tests.differential.mutants import make_mutant
 from tests.differential.values import Json
 
@@ -42,7 +42,7 @@ def judge_in_python(case: Json) -> Json:
         allow_break_glass=case["allow_break_glass"],
     )
     try:
-        trust = read_trust(b64decode(case["trust"]))
+        trust = replace(read_trust(b64decode(case["trust"])), status_url=None)  # offline
         statuses = [_open_status(b64decode(each), trust) for each in case["statuses"]]
         status = merge_statuses(statuses) if statuses else None
         verify(

@@ -183,6 +183,18 @@ def test_a_requester_is_awaited_only_where_they_count() -> None:
     assert tally_of("", by="alice", action="hold").seats[0].awaited == ("alice", "bob", "erin")
 
 
+def test_a_full_role_awaits_the_person_beside_whom_passkeys_would_count() -> None:
+    policy = ruled(need("engineering"), need("security"), need("release"))
+    tally = tally_of("alice, carol/phone, frank/phone", policy)
+    assert (tally.seats[0].signers, tally.seats[0].awaited) == (("alice",), ("bob", "erin"))
+
+
+def test_who_has_only_a_passkey_is_not_awaited_for_a_break_glass() -> None:
+    policy = policy_with(signers=FIRST.signers_with(signer("bob/phone", "engineering")))
+    assert tally_of("", policy, action="hold").seats[0].awaited == ("alice", "bob", "erin")
+    assert tally_of("", policy, action="break-glass").seats[0].awaited == ("alice", "erin")
+
+
 def test_the_order_of_decisions_changes_nothing() -> None:
     orders = permutations(["bob/phone", "dan", "carol", "erin rejects"])
     assert len({tally_of(", ".join(each)) for each in orders}) == 1

@@ -87,6 +87,7 @@ def test_a_verified_release_says_what_was_proven() -> None:
     [
         ("none is needed", None, LENIENT, OK),
         ("one is required", None, STRICT, "status.missing"),
+        ("or an address names one", None, FIRST.trust(status_url="https://acme.example/s"), "status.missing"),
         ("and given", status_of(), STRICT, OK),
         ("but old", status_of(signed_at=NOW - 8 * DAY), STRICT, "status.stale"),
         ("any other may have any age", status_of(signed_at=NOW - 800 * DAY), LENIENT, OK),
