@@ -105,13 +105,12 @@ def check_fresh(status: VerifiedStatus, trust: Trust, *, at: datetime) -> None:
 
 
 def merge_statuses(statuses: Sequence[VerifiedStatus]) -> VerifiedStatus:
-    """S4.  Return the newest, with all that is revoked under its policy, by any of the files."""
+    """S4.  Return the newest, with the revocations of all: no file makes a consumer forget one."""
     newest = max(statuses, key=_progress)
     require(all(map(newest.follows, statuses)), "policy.fork")
-    # An earlier policy's keys may be a thief's by now, and the newest list has what they truly revoked.
-    current = [each for each in statuses if each.policy.digest == newest.policy.digest]
+    current = (each for each in statuses if each.policy.digest == newest.policy.digest)
     require(all(each.heads[-1] in newest.heads for each in current), "log.fork")
-    return replace(newest, revocations=newest.revocations.union(*(each.revocations for each in current)))
+    return replace(newest, revocations=newest.revocations.union(*(each.revocations for each in statuses)))
 
 
 def _progress(status: VerifiedStatus) -> tuple[int, int, datetime, datetime]:
