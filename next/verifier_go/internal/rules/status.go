@@ -141,7 +141,7 @@ func (s *Status) fresh(trust *Trust, at time.Time) error {
 	return nil
 }
 
-// Decide applies S4: it returns the status that decides, or nil, with the revocations of all under its policy.
+// Decide applies S4: it returns the status that decides, or nil, with the revocations of all.
 func Decide(statuses []*Status) (*Status, error) {
 	if len(statuses) == 0 {
 		return nil, nil
@@ -162,10 +162,7 @@ func Decide(statuses []*Status) (*Status, error) {
 	}
 	decides.revocations = nil
 	for _, s := range statuses {
-		if s.policy.digest != decides.policy.digest {
-			continue
-		}
-		if !slices.Contains(decides.heads, s.lastHead()) {
+		if s.policy.digest == decides.policy.digest && !slices.Contains(decides.heads, s.lastHead()) {
 			return nil, refuse("log.fork")
 		}
 		decides.revocations = append(decides.revocations, s.revocations...)
