@@ -175,9 +175,6 @@ CASES: Final[Table] = {
         "A recent revocation is of the policy before": GOOD.change().status().with_recent(REVOKED)
     },
     ("S4", ACCEPTED): {
-        "Only a status of an earlier policy has a revocation": _keeping(
-            GOOD.change().status(), REVOKED.status()
-        ),
         "The deciding status has a later root": _keeping(HANDED_OVER.status(), LISTED),
         "More outcomes decide before a later entry": _keeping(
             RELEASED.wait(HOUR).status_of(WITHOUT_IT), LISTED
@@ -207,6 +204,9 @@ CASES: Final[Table] = {
         ),
     },
     ("S4", "release.revoked"): {
+        "Only a status of an earlier policy has a revocation": _keeping(
+            GOOD.change().status(), REVOKED.status()
+        ),
         "Only the older kept status has the revocation": _keeping(GOOD.wait(HOUR).status(), REVOKED.status()),
         "Only the older named status has the revocation": _keeping(
             BEFORE.with_recent(REVOKED).wait(HOUR), GOOD.wait(HOUR).status()

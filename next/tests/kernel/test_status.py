@@ -177,9 +177,10 @@ def test_files_under_the_deciding_policy_are_of_one_list(policy: Policy, expecte
     assert answer(merge_statuses, [forked, replace(PROVEN, policy=policy, as_of=LATE)]) == expected
 
 
-def test_revocations_under_an_earlier_policy_are_dropped() -> None:
+def test_a_later_policy_makes_nobody_forget_a_revocation() -> None:
     newer = replace(PROVEN, policy=SECOND, revocations=frozenset())
-    assert merge_statuses([PROVEN, newer]) == newer
+    assert PROVEN.revocations
+    assert merge_statuses([PROVEN, newer]) == replace(newer, revocations=PROVEN.revocations)
 
 
 def test_a_longer_lineage_under_a_retired_root_is_a_fork() -> None:

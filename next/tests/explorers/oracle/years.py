@@ -123,8 +123,7 @@ def _objections(consumer: Consumer, statuses: Sequence[Status], act: Act) -> Ite
         yield "it needed a revoked key"
     if not _can_witness(act.era, act.witnesses - void):
         yield "it needed a revoked witness"
-    known = (each for one in statuses if status and one.era is status.era for each in one.tells)
-    for each in known:
+    for each in (each for one in statuses for each in one.tells):
         if _applies(each, act, consumer):
             yield "it is held" if each.action == "hold" else "it is revoked"
     if act.action == "break-glass":
