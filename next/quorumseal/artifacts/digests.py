@@ -3,6 +3,7 @@
 
 import hashlib
 import os
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
@@ -14,6 +15,8 @@ from quorumseal.terminal.screen import Progress
 from quorumseal.value import Value
 
 _PIECE_BYTES: Final = 64 << 10  # stays in the processor's cache: with 1 MiB, hashing took a third longer
+_SAME_FOLDER: Final = rf"([/{re.escape(os.sep)}]\.?)+\Z"
+"""An end such as ``/`` or ``/.``, which would make the system follow a link."""
 
 
 class FoundFile(Value):
@@ -26,13 +29,15 @@ class FoundFile(Value):
 
 def find_files(paths: Iterable[str], *, excluded: Iterable[str] = ()) -> list[FoundFile]:
     """Return the files that these paths are or hold; a folder's are without the ``excluded`` ones."""
-    left_out = set(map(_place_of, excluded))
+    # Not by inode, nor by where a link leads: a bundle that is also a script in the folder counts there.
+    left_out = set(map(os.path.abspath, excluded))
     found: list[FoundFile] = []
     for path in paths:
         if not os.path.isdir(path):
             found.append(find_file(path))
             continue
-        inside = [each for each in _walk(path) if _place_of(each.path) not in left_out]
+        _refuse_link(path)
+        inside = [each for each in _walk(path) if os.path.abspath(each.path) not in left_out]
         if not inside:
             raise ExplainedError(
                 "usage.file", f"{as_word(path)} holds no files", "Name the files themselves."
@@ -42,6 +47,7 @@ def find_files(paths: Iterable[str], *, excluded: Iterable[str] = ()) -> list[Fo
 
 
 def find_file(path: str) -> FoundFile:
+    _refuse_link(path)
     with open_plain_file(path) as file:
         return FoundFile(path=path, size=os.fstat(file.fileno()).st_size)
 
@@ -52,7 +58,7 @@ def hash_files(found: Sequence[FoundFile], progress: Progress) -> tuple[File, ..
     try:
         for each in found:
             in_folder, digest = each.name_in_folder is not None, hashlib.sha256()
-            with open_plain_file(each.path, follow_link=not in_folder) as file:
+            with open_plain_file(each.path, follow_link=False) as file:
                 while count := file.readinto(buffer):
                     digest.update(buffer[:count])
                     done += count
@@ -64,10 +70,10 @@ def hash_files(found: Sequence[FoundFile], progress: Progress) -> tuple[File, ..
     return tuple(files)
 
 
-def _place_of(path: str) -> tuple[str, str]:
-    """Not the inode, nor where a link leads: a bundle that is also a script in the folder counts there."""
-    folder, name = os.path.split(path)
-    return os.path.realpath(folder), name
+def _refuse_link(path: str) -> None:
+    """It may lead elsewhere for the program that uses it."""
+    if os.path.islink(re.sub(_SAME_FOLDER, "", path)):
+        raise ExplainedError("usage.file", f"{as_word(path)} is a link", "Name the file or folder itself.")
 
 
 def _walk(top: str) -> Iterator[FoundFile]:

@@ -56,25 +56,40 @@ def not_plain(path: str) -> ExplainedError:
 
 
 def replace_file(path: str, data: bytes) -> None:
-    """Write a file in one step, so that a crash leaves the old or the new one.  Its owner and mode stay."""
-    target = os.path.realpath(path)
-    if os.path.exists(target) and not os.path.isfile(target):
-        raise not_plain(path)
-    draft = f"{target}.{os.urandom(8).hex()}.draft"
+    """Write a file in one step, so that a crash leaves the old or the new one.  Its owner and mode stay.
+
+    A link is itself replaced: somebody else may have put it there.
+    """
+    draft = f"{path}.{os.urandom(8).hex()}.draft"
     try:
-        with open(draft, "xb") as file:
-            if os.path.exists(target):
-                _copy_access(os.stat(target), draft)
-            file.write(data)
-            file.flush()
-            os.fsync(file.fileno())
-        os.replace(draft, target)
-    except OSError as error:
-        reason = f"{as_word(path)} cannot be written: {error.strerror}"
-        raise ExplainedError("usage.file", reason, "Check that you may write in its folder.") from None
+        with _writing(path):
+            with open(draft, "xb") as file:
+                if os.path.exists(path) and not os.path.islink(path):
+                    _copy_access(os.lstat(path), draft)
+                file.write(data)
+                file.flush()
+                os.fsync(file.fileno())
+            os.replace(draft, path)
     finally:
         with suppress(OSError):
             os.remove(draft)
+
+
+def remove_file(path: str) -> None:
+    with _writing(path), suppress(FileNotFoundError):
+        os.remove(path)
+
+
+@contextmanager
+def _writing(path: str) -> Iterator[None]:
+    """Spare a device or a pipe, and explain why the system cannot write a path."""
+    if os.path.exists(path) and not os.path.isfile(path):
+        raise not_plain(path)
+    try:
+        yield
+    except OSError as error:
+        reason = f"{as_word(path)} cannot be written: {error.strerror}"
+        raise ExplainedError("usage.file", reason, "Check that you may write in its folder.") from None
 
 
 def _copy_access(old: os.stat_result, path: str) -> None:

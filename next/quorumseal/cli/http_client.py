@@ -7,7 +7,7 @@ import time
 from base64 import b64encode
 from contextlib import closing, suppress
 from http import HTTPStatus
-from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
+from http.client import HTTPConnection, HTTPResponse, HTTPSConnection
 from queue import Empty, SimpleQueue
 from threading import Thread
 from typing import Final
@@ -31,7 +31,7 @@ def fetch(url: str, *, max_bytes: int, seconds: float) -> bytes:
             if isinstance(answer, bytes):
                 return answer
             url = urljoin(url, answer)
-    except (OSError, HTTPException, ValueError) as error:
+    except Exception as error:  # a hostile server can make the library raise nearly anything
         raise NoAnswerError(_failure_text(error)) from None
     raise NoAnswerError("it redirects too often")
 
@@ -107,6 +107,8 @@ def _connection_to(url: SplitResult, *, timeout: float) -> HTTPConnection:
 
 def _failure_text(error: Exception) -> str:
     match error:
+        case NoAnswerError():
+            return str(error)
         case ssl.SSLCertVerificationError():
             return f"its certificate cannot be trusted ({error.verify_message})"
         case TimeoutError():

@@ -61,7 +61,7 @@ def _run(name: str, words: list[str]) -> int:
     parser = _Parser(f"quorumseal {name}", command.ABOUT)
     command.add_arguments(parser)
     parser.add_argument("--json", action="store_true", help="write the answer as JSON")
-    # Only alone: among the files of ``verify *``, one called ``--help`` must not bring exit code 0.
+    parser.check_options(words)
     if words in (["-h"], ["--help"]):
         parser.print_help()
         return Exit.DONE
@@ -94,6 +94,18 @@ class _Parser(ArgumentParser):
         super().__init__(
             prog, description=about, formatter_class=formatter, allow_abbrev=False, add_help=False
         )
+
+    def check_options(self, words: Sequence[str]) -> None:
+        """In ``verify *``, a file called ``--trust=x`` or ``--help`` must not pass for an option."""
+        seen = set()
+        for word in (each for each in words if each.startswith("-") and each != "-"):
+            if os.path.lexists(word):
+                self.error(f"{as_word(word)} looks like an option, but is also the name of a file here")
+            if word == "--":
+                return
+            if (name := word.partition("=")[0]) in seen:
+                self.error(f"{as_word(name)} is given twice")
+            seen.add(name)
 
     def parse(self, words: Sequence[str]) -> Namespace:
         """Parse words whose positional arguments may stand before and after options.

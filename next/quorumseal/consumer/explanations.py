@@ -59,8 +59,8 @@ EXPLANATIONS: Final = (
      "Get their newest status.json, and name it with --status. Check your clock, too: it says {now}."),
     ("status.signature", "{document} is not signed by {organisation}'s log", _AGAIN),
     ("status.invalid", "{document} says something else than witnesses saw", _AGAIN),
-    ("status.forgets", "{document} lacks a revocation of {release} that you already know of",
-     "Try again later. If it stays so, tell {organisation}."),
+    ("status.forgets", "of {document} and {kept}, the newer lacks the other's revocation of {release}",
+     "Keep both, and tell {organisation}. If they confirm that a thief invented it, delete {kept}."),
     ("clock.behind", "{organisation} dated a file {dated}, which is still to come",
      "Set your clock: it says {now}."),
 
@@ -96,7 +96,7 @@ EXPLANATIONS: Final = (
 )
 # fmt: on
 
-_FILE_NAMES: Final = ("document", "path", "name")
+_FILE_NAMES: Final = ("document", "kept", "path", "name")
 _MAX_LISTED: Final = 5
 
 

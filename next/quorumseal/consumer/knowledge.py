@@ -2,12 +2,13 @@
 """What a consumer knows before any bundle: their trust file, and the status files at hand."""
 
 import os
+from datetime import datetime
 from typing import Final
 
 from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.consumer.explanations import explaining
-from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW, MAX_DOCUMENT_BYTES
 from quorumseal.kernel.status import VerifiedStatus, merge_statuses, open_status
 from quorumseal.kernel.trust import Trust, read_trust
 from quorumseal.terminal.foreign_text import visible
@@ -27,6 +28,12 @@ class Knowledge(Value):
     """All of them, merged."""
     looks_beside: bool
     warnings: tuple[str, ...] = ()
+
+    def revocations_until(self, at: datetime) -> datetime | None:
+        """Nobody knows the future, and a status that claims to says nothing of the present."""
+        if self.status is None or self.status.as_of - MAX_CLOCK_SKEW > at:
+            return None
+        return min(self.status.as_of, at)
 
 
 def gather_knowledge(trust_path: str, status_path: str | None, *, offline: bool) -> Knowledge:

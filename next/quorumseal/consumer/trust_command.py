@@ -2,6 +2,7 @@
 """``quorumseal trust update``."""
 
 import json
+import os
 import sys
 from argparse import ArgumentParser, Namespace
 from datetime import UTC, datetime
@@ -61,7 +62,7 @@ def run(arguments: Namespace) -> int:
         refusal.warnings += warnings
         raise
     if arguments.json:
-        print_json({**_update_json(update), "warnings": warnings})
+        print_json({**_update_json(update, at=at), "warnings": warnings})
     else:
         _draw_update(update, arguments.trust, warnings, at=at)
     return Exit.DONE
@@ -71,20 +72,20 @@ def update_trust(trust_path: str, status_path: str | None, *, at: datetime) -> U
     trust = read_trust_file(trust_path)
     data, name = _get_status(status_path, trust), status_path or FETCHED
     offered = open_status_file(data, name, trust)
-    kept = read_kept_status(trust_path, trust)
-    with explaining(organisation=trust.organisation, document=name, now=at):
+    kept, kept_path = read_kept_status(trust_path, trust), kept_status_path(trust_path)
+    with explaining(organisation=trust.organisation, document=name, kept=kept_path, now=at):
         check_fresh(offered, trust, at=at)
         require(trust.oldest_policy in (None, *offered.policy.lineage), "policy.too_old")
         status = offered if kept is None else _choose_status(offered, kept, at)
 
     # The status first: it also holds under the old root, so a crash in between does no harm.
+    # Links are followed: both files were read through them, as the consumer's own.
     if status is offered:
-        replace_file(kept_status_path(trust_path), data)
+        replace_file(os.path.realpath(kept_path), data)
     moved = replace(trust, root=status.policy.root, oldest_policy=status.policy.digest)
     if moved != trust:
-        replace_file(
-            trust_path, json.dumps({"_type": Trust.TYPE, **moved.to_json()}, indent=2).encode() + b"\n"
-        )
+        text = json.dumps({"_type": Trust.TYPE, **moved.to_json()}, indent=2) + "\n"
+        replace_file(os.path.realpath(trust_path), text.encode())
     return Update(before=trust, after=moved, status=status)
 
 
@@ -98,15 +99,14 @@ def _get_status(path: str | None, trust: Trust) -> bytes:
 
 
 def _choose_status(offered: VerifiedStatus, kept: VerifiedStatus, at: datetime) -> VerifiedStatus:
-    """S4.  Only one is kept, so it must be the one that decides, and have all revocations that count."""
+    """S4.  Only one is kept, so it must be the one that decides, and have the revocations of both."""
     merged = merge_statuses([offered, kept])
     require(offered.follows(kept), "policy.too_old")
-    if replace(merged, revocations=offered.revocations) != offered:
-        return kept
-    for outcome in merged.revocations - offered.revocations:
+    newer = offered if replace(offered, revocations=merged.revocations) == merged else kept
+    for outcome in merged.revocations - newer.revocations:
         if (forgotten := outcome.revocation) and forgotten.holds_at(at):
             raise Refusal("status.forgets", release=f"{forgotten.product} {forgotten.version}")
-    return offered
+    return newer
 
 
 def _draw_update(update: Update, path: str, warnings: tuple[str, ...], *, at: datetime) -> None:
@@ -124,11 +124,11 @@ def _draw_update(update: Update, path: str, warnings: tuple[str, ...], *, at: da
     )
 
 
-def _update_json(update: Update) -> dict[str, object]:
+def _update_json(update: Update, *, at: datetime) -> dict[str, object]:
     return {
         "trusted": True,
         "changed": update.after != update.before,
         "root": update.after.root,
         "oldest_policy": update.after.oldest_policy,
-        "revocations_known_until": instant_text(update.status.as_of),
+        "revocations_known_until": instant_text(min(update.status.as_of, at)),
     }

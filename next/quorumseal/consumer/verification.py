@@ -50,6 +50,8 @@ class Verified(Value):
     bundle: str
     release: VerifiedRelease
     known: Knowledge
+    revocations_known_until: datetime | None
+    """Up to when witnesses confirm that it is not revoked; None if no status file tells."""
 
     @property
     def request(self) -> Request:
@@ -67,11 +69,6 @@ class Verified(Value):
     def provisional_until(self) -> datetime | None:
         """The end of a break-glass."""
         return self.release.commit.ceremony.until
-
-    @property
-    def revocations_known_until(self) -> datetime | None:
-        """Up to when witnesses confirm that it is not revoked; None without a status file."""
-        return self.known.status.as_of if self.known.status else None
 
     @property
     def warnings(self) -> tuple[str, ...]:
@@ -175,7 +172,13 @@ def _judge_by(bundle: str, question: Question, known: Knowledge, at: datetime) -
         release = verifier.verify(data, known.trust, question, status=known.status, at=at)
         if not question.renamed:
             check_bundle_name(bundle, release.commit.ceremony.request)
-    return Verified(files=question.files, bundle=bundle, release=release, known=known)
+    return Verified(
+        files=question.files,
+        bundle=bundle,
+        release=release,
+        known=known,
+        revocations_known_until=known.revocations_until(at),
+    )
 
 
 @contextmanager

@@ -61,9 +61,10 @@ def draw_grounds(screen: Screen, verified: Verified) -> None:
 def revocations_line(known: Knowledge, *, at: datetime) -> tuple[Mark, str]:
     """Say up to when revocations are known: up to the entry that witnesses saw, whatever the log adds."""
     status, organisation = known.status, known.trust.organisation
-    if status is None:
+    until = known.revocations_until(at)
+    if status is None or until is None:
         return Mark.UNKNOWN, f"Whether it was revoked since: add --status with {organisation}'s status.json"
-    when = f"{time_text(status.as_of)} ({distance_text(status.as_of, at=at)})"
+    when = f"{time_text(until)} ({distance_text(until, at=at)})"
     try:
         check_fresh(status, known.trust, at=at)
     except Refusal:

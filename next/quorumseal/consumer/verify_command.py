@@ -6,6 +6,7 @@ from argparse import ArgumentParser, Namespace
 from datetime import UTC, datetime
 from typing import Final
 
+from quorumseal.cli.files import remove_file
 from quorumseal.cli.options import add_at_option, at_warnings
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.consumer.verification import Terms, verify_paths
@@ -45,6 +46,10 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
+    if arguments.junit is not None:
+        if arguments.manifest is None:
+            raise ExplainedError("usage.arguments", "--junit reports on a list", "Name one with --manifest.")
+        remove_file(arguments.junit)  # no green report may outlive a run that fails
     terms = Terms(
         bundle=arguments.bundle,
         status=arguments.status,
@@ -59,8 +64,6 @@ def run(arguments: Namespace) -> int:
         from quorumseal.consumer.manifest_command import run_manifest
 
         return run_manifest(arguments, terms)
-    if arguments.junit is not None:
-        raise ExplainedError("usage.arguments", "--junit reports on a list", "Name one with --manifest.")
     if arguments.trust is None:
         next_step = "Get the organisation's trust.json once, from a source that you trust, and add --trust."
         raise ExplainedError("usage.arguments", "Nothing says whom you trust", next_step)

@@ -10,11 +10,11 @@ from quorumseal.cli.files import replace_file
 from quorumseal.cli.refusals import ExplainedError
 
 
-def test_a_link_stays_and_its_file_is_replaced(tmp_path: Path) -> None:
+def test_a_link_is_replaced_and_its_file_stays(tmp_path: Path) -> None:
     (tmp_path / "file").write_bytes(b"old")
     (tmp_path / "link").symlink_to("file")
     replace_file(str(tmp_path / "link"), b"new")
-    assert ((tmp_path / "link").is_symlink(), (tmp_path / "file").read_bytes()) == (True, b"new")
+    assert ((tmp_path / "link").is_symlink(), (tmp_path / "file").read_bytes()) == (False, b"old")
 
 
 def test_a_special_file_is_not_replaced(tmp_path: Path) -> None:

@@ -47,6 +47,7 @@ def test_a_redirect_is_followed_without_reading_its_body() -> None:
         (chain([OK, b"\r\n"], repeat(b"x" * 999)), "more than 1,000 bytes"),
         ([OK, b"Content-Length: 9\r\n\r\nhalf"], "half an answer"),
         ([b"\x1b[2J\r\n"], "no usable answer"),
+        ([OK, b"Transfer-Encoding: chunked\r\n\r\n-ffffffffffffffffffff\r\nabc"], "no usable answer"),
         (page(b"", 302, "Location: /"), "redirects too often"),
         (page(b"", 302, "Location: file:///etc/passwd"), "not http or https"),
         (page(b"", 302, "Location: http://[:99999"), "no usable answer"),

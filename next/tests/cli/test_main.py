@@ -37,6 +37,7 @@ def start(
         ("\x1b[2J", 2, r"no command $'\x1b[2J'"),
         ("verify x", 2, "add --trust"),
         ("verify x --trust t --allow", 2, "unrecognized arguments: --allow"),
+        ("verify x --trust t --trust=u", 2, "--trust is given twice"),
         ("verify x --trust t --help", 2, "unrecognized arguments: --help"),
     ],
 )
@@ -58,6 +59,13 @@ def test_options_may_stand_anywhere_and_two_dashes_end_them(tmp_path: Path) -> N
     downloads.put("-w", b"evil")
     assert downloads.answer("widget.tar.gz --version 1.0 ./-w") == (3, "artifact.other")
     assert "Do not use -w" in run(tmp_path, "verify", "--trust", "trust.json", "--", "-w").err
+
+
+@for_each_row("name", ["--renamed", "--trust=x", "--help", "--"])
+def test_the_name_of_a_file_never_passes_for_an_option(tmp_path: Path, name: str) -> None:
+    (tmp_path / name).touch()
+    ran = run(tmp_path, "verify", name)
+    assert (ran.exit, "also the name of a file here" in ran.text) == (2, True)
 
 
 def test_a_reader_who_leaves_ends_it_quietly_and_never_with_success(tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ from quorumseal.consumer.explanations import EXPLANATIONS, explain
 from quorumseal.refusal import Refusal
 
 PACKAGE = Path(quorumseal.__file__).parent
-KNOWN_TO_CALLERS = {"organisation", "document", "kind", "now", "wanted"}
+KNOWN_TO_CALLERS = {"organisation", "document", "kept", "kind", "now", "wanted"}
 POSITION_OF_CODE = {"require": 1, "Refusal": 0, "__init__": 0}
 
 

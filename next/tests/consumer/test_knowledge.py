@@ -2,9 +2,10 @@
 """Which status files count, and when one is required."""
 
 import os
+from datetime import datetime
 
 from tests.stage.acme import Acme
-from tests.stage.documents import DAY
+from tests.stage.documents import DAY, HOUR, MINUTE
 from tests.stage.downloads import Downloads
 from tests.stage.table import for_each_row
 from tests.stage.web import page, serving
@@ -101,3 +102,14 @@ def test_a_status_beside_from_another_log_than_the_kept_one_is_not_passed_over(d
     downloads.put("status.json", other.status())
     assert downloads.answer() == (3, "log.fork")
     assert "two histories of acme's log" in downloads.verify().text
+
+
+def test_revocations_are_never_known_into_the_future(downloads: Downloads) -> None:
+    downloads.acme.now += DAY
+    downloads.put("status.json", downloads.acme.status())
+    downloads.acme.now -= MINUTE
+    known_until = downloads.verify("widget.tar.gz --json").json["revocations_known_until"]
+    assert datetime.fromisoformat(known_until) == downloads.acme.now
+    downloads.acme.now -= HOUR
+    assert downloads.verify("widget.tar.gz --json").json["revocations_known_until"] is None
+    assert "? Whether it was revoked since:" in downloads.verify().out

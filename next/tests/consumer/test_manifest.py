@@ -120,3 +120,20 @@ def test_junit_has_a_case_for_each_entry_whatever_it_is_called(downloads: Downlo
 def test_a_long_list_is_cut_short_and_counted(downloads: Downloads) -> None:
     ran = downloads.verify(write_list(downloads, *release_parts(downloads, 23)))
     assert (ran.exit, ran.out.count("gadget 2.0"), "and 3 more" in ran.out) == (0, 20, True)
+
+
+def test_a_listed_link_is_not_followed(downloads: Downloads) -> None:
+    (downloads.folder / "widget (1).tar.gz").symlink_to("widget.tar.gz")
+    options = write_list(downloads, {"path": "widget.tar.gz"}, {"path": "widget (1).tar.gz"})
+    assert codes(downloads, options) == (2, [None, "usage.file"])
+
+
+def test_junit_is_not_written_through_a_link_and_no_old_report_outlives_a_run(downloads: Downloads) -> None:
+    report = downloads.folder / "report.xml"
+    report.symlink_to("widget.tar.gz")
+    assert (
+        downloads.verify(write_list(downloads, {"path": "widget.tar.gz"}) + " --junit report.xml").exit == 0
+    )
+    assert ((downloads.folder / "widget.tar.gz").read_bytes(), report.is_file()) == (GOOD, True)
+    assert downloads.verify("--manifest absent.json --junit report.xml").exit == 2
+    assert not report.exists()

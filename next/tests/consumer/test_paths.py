@@ -60,10 +60,18 @@ def test_a_link_in_a_folder_is_never_followed_or_skipped(with_folder: Downloads,
     assert with_folder.answer("dist") == (2, "usage.file")
 
 
-def test_a_link_that_the_consumer_names_is_followed(downloads: Downloads) -> None:
-    (downloads.folder / "widget.tar.gz").rename(downloads.folder / "blob")
-    (downloads.folder / "widget.tar.gz").symlink_to("blob")
-    assert downloads.answer() == (0, None)
+def test_a_file_in_the_folder_is_not_skipped_because_a_link_leads_to_it(with_folder: Downloads) -> None:
+    (with_folder.folder / BUNDLE).rename(with_folder.folder / "dist/docs" / BUNDLE)
+    (with_folder.folder / "meta").symlink_to("dist/docs")
+    assert with_folder.answer(f"dist --bundle meta/{BUNDLE}") == (3, "artifact.other")
+
+
+@pytest.mark.parametrize("target", ["widget.tar.gz", "dist"])
+def test_a_link_that_the_consumer_names_is_not_followed(with_folder: Downloads, target: str) -> None:
+    (with_folder.folder / target).rename(with_folder.folder / "blob")
+    (with_folder.folder / target).symlink_to("blob")
+    for end in ("", "/", "/.", "/.//"):
+        assert with_folder.answer(target + end) == (2, "usage.file")
 
 
 @for_each_row(

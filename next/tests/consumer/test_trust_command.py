@@ -109,6 +109,34 @@ def test_the_logs_key_cannot_make_it_forget_a_revocation_that_still_holds(
     assert update(downloads, without) == later
 
 
+@pytest.mark.parametrize("changes_policy", [False, True])
+def test_no_revocation_of_either_file_is_lost(downloads: Downloads, changes_policy: bool) -> None:
+    acme = downloads.acme
+    outcomes = acme.outcomes()
+    entry = acme.log.state(outcomes, acme.now)
+    acme.look()
+    log, acme.log = acme.log, acme.log.fork()
+    asked = acme.approve(acme.ask(action="revoke"), "alice bob carol dan")
+    acme.log.commit(asked, acme.now)
+    revoking = acme.log.status_file(entry, outcomes, acme.now, recent=[asked])
+    acme.log, acme.now = log, acme.now + HOUR
+    if changes_policy:
+        acme.change()
+    newer = acme.status()
+    downloads.put("trust.status.json", revoking)
+    assert update(downloads, newer) == (3, "status.forgets")
+    assert "invented it, delete trust.status.json" in downloads.run("trust update --status offered.json").text
+    downloads.put("trust.status.json", newer)
+    assert update(downloads, revoking) == (3, "policy.too_old" if changes_policy else "status.forgets")
+
+
+def test_a_trust_file_that_is_a_link_stays_one(downloads: Downloads) -> None:
+    link = downloads.folder / "trust.json"
+    link.symlink_to(link.rename(downloads.folder / "shared.json"))
+    assert update(downloads, downloads.acme.status()) == (0, None)
+    assert (link.is_symlink(), b"oldest_policy" in link.read_bytes()) == (True, True)
+
+
 def test_a_crash_between_the_two_files_leaves_a_trust_that_works(
     downloads: Downloads, monkeypatch: pytest.MonkeyPatch
 ) -> None:
