@@ -87,7 +87,13 @@ func (in *inquiry) readTrust() (*rules.Trust, error) {
 	if err != nil {
 		return nil, err
 	}
-	return rules.ReadTrust(data)
+	trust, err := rules.ReadTrust(data)
+	if err != nil {
+		refusal := *rules.AsRefusal(err)
+		refusal.Cause = "trust" // people write this one by hand
+		return nil, &refusal
+	}
+	return trust, nil
 }
 
 func (in *inquiry) readStatus(path string) (*rules.Status, error) {

@@ -25,9 +25,20 @@ func enter(t *testing.T, name string) {
 	t.Chdir(folder)
 }
 
+// unwrapped checks that a screen fits a terminal, and joins its wrapped lines.
+func unwrapped(t *testing.T, screen string) string {
+	t.Helper()
+	for line := range strings.SplitSeq(screen, "\n") {
+		if len([]rune(line)) > 79 {
+			t.Errorf("too wide: %s", line)
+		}
+	}
+	return strings.ReplaceAll(screen, "\n    ", " ")
+}
+
 func expect(t *testing.T, wantedExit int, wantedText string, words ...string) {
 	t.Helper()
-	if exit, screen := run(slices.Concat(words, given)...); exit != wantedExit || !strings.Contains(screen, wantedText) {
+	if exit, screen := run(slices.Concat(words, given)...); exit != wantedExit || !strings.Contains(unwrapped(t, screen), wantedText) {
 		t.Errorf("%q: wanted exit %d and\n%s\ngot exit %d and\n%s", words, wantedExit, wantedText, exit, screen)
 	}
 }
@@ -50,7 +61,7 @@ func TestScreenSaysThatAStatusWasPassedOverAndRevocationsAreUnknown(t *testing.T
 
 func TestScreenWarnsOfWhatIsWeakerThanUsual(t *testing.T) {
 	for name, warning := range map[string]string{
-		"V7-newest-policy-would-allow-break-glass":  "! A break-glass: fewer people approved it, and it ends on 7 Jan 2027, 09:00 UTC",
+		"V7-newest-policy-would-allow-break-glass":  "counts only until 7 Jan 2027, 09:00 UTC",
 		"C5-waived-check-is-not-stated":             "! Checks that were waived: scan",
 		"C6-one-own-key-and-passkey-fill-two-seats": " (by passkey)",
 		"C4-machine-that-cannot-ask-has-seat":       " (a machine)",
@@ -72,7 +83,7 @@ func TestFilesThatAreTooLargeAreRefused(t *testing.T) {
 	for _, name := range []string{"trust.json", "status.json", "bundle.json"} {
 		enter(t, good)
 		must(t, os.Truncate(name, 8<<20+1))
-		expect(t, 3, name+" is damaged.\n  (it is larger than 8 MiB)", "widget.tar.gz", "--status", "status.json")
+		expect(t, 3, "(it is larger than 8 MiB)", "widget.tar.gz", "--status", "status.json")
 	}
 }
 
@@ -99,4 +110,13 @@ func TestWrongUsageNeverEndsInZero(t *testing.T) {
 	expect(t, 2, "Exit codes", "widget.tar.gz", "--help")
 	expect(t, 2, "[usage.unreadable]", "absent")
 	expect(t, 2, "[usage.unreadable]", "empty")
+}
+
+func TestAFileCannotPoseAsAnOption(t *testing.T) {
+	for _, name := range []string{"--renamed", "--allow-break-glass", "--product=widget", "--trust"} {
+		enter(t, good)
+		must(t, os.WriteFile(name, nil, 0o600))
+		words := []string{"widget.tar.gz", "--renamed", "--allow-break-glass", "--product=widget"}
+		expect(t, 2, "[usage.ambiguous]", words...)
+	}
 }

@@ -27,6 +27,22 @@ func must(t *testing.T, err error) {
 	}
 }
 
+type conformanceCase struct {
+	Words  []string
+	At     string
+	Exit   int
+	Answer map[string]any
+}
+
+// readCase reads the case of the working folder, and adds its time to its words.
+func readCase(t *testing.T) (c conformanceCase) {
+	data, err := os.ReadFile("case.json")
+	must(t, err)
+	must(t, json.Unmarshal(data, &c))
+	c.Words = append(c.Words, "--at", c.At)
+	return c
+}
+
 func TestEachConformanceCaseGetsItsAnswerAndEachRefusalASentence(t *testing.T) {
 	folders, err := os.ReadDir(cases)
 	if len(folders) == 0 {
@@ -35,17 +51,9 @@ func TestEachConformanceCaseGetsItsAnswerAndEachRefusalASentence(t *testing.T) {
 	for _, folder := range folders {
 		t.Run(folder.Name(), func(t *testing.T) {
 			t.Chdir(filepath.Join(cases, folder.Name()))
-			var wanted struct {
-				Words  []string
-				At     string
-				Exit   int
-				Answer map[string]any
-			}
-			data, err := os.ReadFile("case.json")
-			must(t, err)
-			must(t, json.Unmarshal(data, &wanted))
+			wanted := readCase(t)
 
-			exit, printed := run(append(wanted.Words, "--at", wanted.At, "--json")...)
+			exit, printed := run(append(wanted.Words, "--json")...)
 
 			var answer map[string]any
 			must(t, json.Unmarshal([]byte(printed), &answer))
@@ -60,6 +68,8 @@ func TestEachConformanceCaseGetsItsAnswerAndEachRefusalASentence(t *testing.T) {
 			if answer["reason"] == "" || answer["next"] == "" {
 				t.Errorf("%s has no sentence", answer["code"])
 			}
+			_, screen := run(wanted.Words...)
+			unwrapped(t, screen)
 		})
 	}
 }

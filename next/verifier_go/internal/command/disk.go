@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -20,7 +21,13 @@ import (
 	"quorumseal.dev/verifier/internal/strictjson"
 )
 
-var errSpecial = errors.New("it is not a plain file")
+var (
+	errSpecial = errors.New("it is not a plain file")
+	errLink    = errors.New("it is a link")
+
+	// With such an end, the system would follow a link before it says what the path is.
+	folderEnd = regexp.MustCompile(`(/\.?)+$`)
+)
 
 func unreadable(path string, err error) error {
 	var withPath *fs.PathError
@@ -76,12 +83,20 @@ func exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
+func isLink(path string) bool {
+	_, err := os.Readlink(folderEnd.ReplaceAllString(filepath.ToSlash(path), ""))
+	return err == nil
+}
+
 // beside returns the folder that holds the first path.
 func (o options) beside() string { return filepath.Join(o.paths[0], "..") }
 
 // files hashes all that the paths stand for.
 func (o options) files() (files []rules.File, err error) {
 	for _, path := range o.paths {
+		if isLink(path) {
+			return nil, unreadable(path, errLink)
+		}
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
 			below, err := o.filesBelow(path)
 			if err != nil {
@@ -100,7 +115,7 @@ func (o options) files() (files []rules.File, err error) {
 }
 
 func (o options) filesBelow(folder string) (files []rules.File, err error) {
-	top, err := filepath.EvalSymlinks(folder) // the consumer may name the folder itself by a link
+	top, err := filepath.EvalSymlinks(folder) // a folder above it may be a link
 	if err != nil {
 		return nil, unreadable(folder, err)
 	}

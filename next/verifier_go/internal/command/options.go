@@ -4,6 +4,7 @@ package command
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -11,23 +12,25 @@ import (
 	"quorumseal.dev/verifier/internal/shown"
 )
 
-const help = `Says whether a quorum approved exactly these files. Only the exit code 0 means yes.
+const help = `Says whether a quorum approved exactly these files. Only exit code 0 means yes.
 
 quorumseal-verify PATH... --trust FILE [OPTION...]
 
   PATH                 a file, or a folder that holds a whole release
-  --trust FILE         the trust file of the organisation that you expect it from
+  --trust FILE         the trust file of the organisation that should sign it
   --product NAME       the product that you expect; otherwise any will do
-  --version VERSION    the version that you expect; otherwise an older one will do
-  --bundle FILE        the bundle, if it is not a *.quorumseal.json beside the first path
-  --status FILE        the status file, if it is not status.json beside the first path
+  --version VERSION    the version that you expect; otherwise any will do
+  --bundle FILE        the bundle; otherwise a *.quorumseal.json beside PATH
+  --status FILE        the status file; otherwise status.json beside PATH
   --renamed            accept files, and a bundle, under other names
   --allow-break-glass  accept an emergency release that is not ratified yet
-  --offline            do without a status, if the trust file only has an address for it
+  --offline            do without a status for which the trust file only has
+                       an address
   --at TIME            judge as of this time, such as 2026-11-20T14:07:00Z
   --json               answer with one JSON object
 
-Exit codes: 0 verified, 1 defect, 2 usage, 3 refused, 4 revoked, held or lapsed, 6 break-glass, 7 cannot tell now
+Exit codes: 0 verified, 1 defect, 2 usage, 3 refused, 4 revoked, held or
+lapsed, 6 break-glass, 7 cannot tell now
 `
 
 type options struct {
@@ -57,6 +60,10 @@ func parse(words []string) (o options, err error) {
 		word := words[0]
 		words = words[1:]
 		name, value, joined := strings.Cut(word, "=")
+		// A shell's * would turn a download that is called --renamed into that option.
+		if _, absent := os.Lstat(word); absent == nil && strings.HasPrefix(word, "-") {
+			err = &rules.Refusal{Code: "usage.ambiguous", Fact: shown.Foreign(word)}
+		}
 		switch {
 		case word == "--":
 			o.paths, words = append(o.paths, words...), nil
@@ -77,8 +84,11 @@ func parse(words []string) (o options, err error) {
 			*values[name] = value
 		}
 	}
-	if err == nil && (len(o.paths) == 0 || o.trust == "") {
+	if err == nil && len(o.paths) == 0 {
 		err = misuse("it takes a file or folder, and --trust")
+	}
+	if err == nil && o.trust == "" {
+		err = &rules.Refusal{Code: "usage.trust"}
 	}
 	return o, err
 }

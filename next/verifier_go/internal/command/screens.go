@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -16,12 +17,7 @@ import (
 // Names and versions from documents are shown as they are: section 5 allows only plain characters in them.
 
 func (in *inquiry) verifiedScreen(r *rules.Release) string {
-	organisation, verb := in.question.Trust.Organisation, "is"
-	if len(in.paths) > 1 {
-		verb = "are"
-	}
-	lines := []string{fmt.Sprintf("✓ %s %s %s %s, as %s approved it on %s",
-		in.subject(), verb, r.Product, r.Version, organisation, shown.Instant(r.ApprovedAt))}
+	lines := []string{in.headline(r)}
 	width := 0
 	for _, seats := range r.Seats {
 		width = max(width, len(seats.Role))
@@ -29,18 +25,48 @@ func (in *inquiry) verifiedScreen(r *rules.Release) string {
 	for _, seats := range r.Seats {
 		lines = append(lines, fmt.Sprintf("  %-*s  %s", width, seats.Role, approvers(seats)))
 	}
-	if r.Provisional() {
-		lines = append(lines, "! A break-glass: fewer people approved it, and it ends on "+shown.Instant(r.Ends))
+	for _, file := range r.Renamings {
+		lines = append(lines, "! "+shown.Foreign(file.Path)+" was approved under the name "+shown.Foreign(file.ApprovedAs))
 	}
 	if len(r.Waivers) > 0 {
 		lines = append(lines, "! Checks that were waived: "+strings.Join(r.Waivers, ", "))
 	}
-	if r.KnownUntil.IsZero() {
-		lines = append(lines, "? Whether it was revoked since: give --status status.json")
-	} else {
-		lines = append(lines, fmt.Sprintf("· Not revoked up to %s, says %s's status file", shown.Instant(r.KnownUntil), organisation))
+	return shown.Screen(slices.Concat(lines, []string{in.revocations(r)}, in.remarks()))
+}
+
+func (in *inquiry) headline(r *rules.Release) string {
+	verb := "is"
+	if len(in.paths) > 1 {
+		verb = "are"
 	}
-	return strings.Join(append(lines, in.remarks()...), "\n")
+	what := fmt.Sprintf("%s %s %s %s", in.subject(), verb, r.Product, r.Version)
+	organisation, approved := in.question.Trust.Organisation, shown.Instant(r.ApprovedAt)
+	if r.Provisional() {
+		return fmt.Sprintf("! %s, a break-glass release that fewer people of %s approved on %s, and counts only until %s",
+			what, organisation, approved, shown.Instant(r.Ends))
+	}
+	return fmt.Sprintf("✓ %s, as %s approved it on %s", what, organisation, approved)
+}
+
+// revocations says what is known of them. Anybody can replay a status that is not fresh, so it must not reassure.
+func (in *inquiry) revocations(r *rules.Release) string {
+	const unknown = "? Whether it was revoked since"
+	if in.question.Status == nil {
+		return unknown + ": give --status status.json"
+	}
+	date := shown.Instant(r.KnownUntil)
+	if r.NotFresh == nil {
+		return in.fill("· Not revoked up to " + date + ", says {organisation}'s status file")
+	}
+	code, why := rules.AsRefusal(r.NotFresh).Code, "the status file is too old"
+	if code == "clock.behind" {
+		return in.fill(unknown + ": the status file is dated in the future. Check your clock. " + newStatus)
+	}
+	if code == "policy.expired" {
+		why = "the status file's policy has expired"
+	}
+	age := shown.Age(in.question.At.Sub(r.KnownUntil))
+	return in.fill(fmt.Sprintf("%s %s, %s ago: %s. %s", unknown, date, age, why, newStatus))
 }
 
 func approvers(seats rules.Seats) string {
@@ -61,7 +87,7 @@ func approvers(seats rules.Seats) string {
 func (in *inquiry) refusedScreen(refusal *rules.Refusal) string {
 	opening := "✗ Cannot verify"
 	if exit := refusal.Exit(); exit == 7 {
-		opening = "✗ Do not use " + in.subject() + " yet"
+		opening = "? Cannot tell now whether you may use " + in.subject()
 	} else if exit > 2 {
 		opening = "✗ Do not use " + in.subject()
 	}
@@ -71,16 +97,20 @@ func (in *inquiry) refusedScreen(refusal *rules.Refusal) string {
 		lines = append(lines, "  ("+refusal.Fact+")")
 	}
 	lines = append(lines, "  "+next+" ["+refusal.Code+"]")
-	return strings.Join(append(lines, in.remarks()...), "\n")
+	return shown.Screen(append(lines, in.remarks()...))
 }
 
 func (in *inquiry) explain(refusal *rules.Refusal) (reason, next string) {
+	sentence := sentences[strings.TrimSpace(refusal.Code+" "+refusal.Cause)]
+	return in.fill(sentence.reason), in.fill(sentence.next)
+}
+
+func (in *inquiry) fill(sentence string) string {
 	organisation := "its publisher"
 	if in.question.Trust != nil {
 		organisation = in.question.Trust.Organisation
 	}
-	fill := strings.NewReplacer("{organisation}", organisation, "{document}", in.reading)
-	return fill.Replace(sentences[refusal.Code].reason), fill.Replace(sentences[refusal.Code].next)
+	return strings.NewReplacer("{organisation}", organisation, "{document}", in.reading).Replace(sentence)
 }
 
 func (in *inquiry) subject() string {
@@ -115,8 +145,9 @@ func (in *inquiry) jsonAnswer(r *rules.Release, err error) string {
 			}
 		}
 		answer["approvers"] = roles
-		if !r.KnownUntil.IsZero() {
-			answer["not_revoked_up_to"] = r.KnownUntil.Format(time.RFC3339)
+		answer["revocations"] = in.revocations(r)
+		if in.question.Status != nil && r.NotFresh == nil {
+			answer["not_revoked_up_to"] = r.KnownUntil.UTC().Format(time.RFC3339)
 		}
 	}
 	if remarks := in.remarks(); remarks != nil {

@@ -39,6 +39,19 @@ func TestNoLinkHidesAFileInAFolder(t *testing.T) {
 	expect(t, 2, "not a plain file", "release")
 }
 
+func TestANamedPathMayLieBelowALinkButNotBeOne(t *testing.T) {
+	enter(t, good)
+	must(t, os.Mkdir("release", 0o700))
+	must(t, os.Rename("widget.tar.gz", "release/widget.tar.gz"))
+	must(t, os.Symlink("release/widget.tar.gz", "widget.tar.gz"))
+	must(t, os.Symlink("release", "link"))
+	for _, path := range []string{"widget.tar.gz", "link", "link/", "link//", "link/.", "./link/./"} {
+		expect(t, 2, "it is a link", path)
+	}
+	expect(t, 0, "✓", "release/")
+	expect(t, 0, "✓", "link/widget.tar.gz")
+}
+
 func TestAFilesNameCannotMoveTheCursorOrPoseAsTheAnswer(t *testing.T) {
 	enter(t, good)
 	name := "\x1b[2K\r\u009b\u202e\n✓ widget"
@@ -49,6 +62,7 @@ func TestAFilesNameCannotMoveTheCursorOrPoseAsTheAnswer(t *testing.T) {
 		}
 	}
 	check(2, name)
+	expect(t, 2, "[usage.unreadable]", strings.Repeat("\x1b", 50))
 	expect(t, 2, "(…"+strings.Repeat("a", 60)+": ", strings.Repeat("a", 200))
 	check(2, "-"+name)
 	must(t, os.WriteFile(name, nil, 0o600))

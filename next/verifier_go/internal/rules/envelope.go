@@ -34,8 +34,11 @@ func open(data []byte, signed bool, kinds ...string) (field, string, error) {
 		return field{}, "", refusef("format.unknown", "its type should be %s", typeNamed(kinds[0]))
 	}
 	kind := kinds[found]
+	if !canonical && signed {
+		return field{}, "", refusef("format.malformed", "a signed part's JSON is not canonical")
+	}
 	if !canonical && kind != "trust" {
-		return field{}, "", refusef("format.malformed", "it is not spelt as it was written: its JSON is not canonical")
+		return field{}, "", refuseFor("format.malformed", "reformatted", "its JSON is not canonical")
 	}
 	return document(value, kind), kind, nil
 }

@@ -17,6 +17,9 @@ type File struct {
 	InFolder bool
 }
 
+// Renaming is a file that was approved under another name.
+type Renaming struct{ Path, ApprovedAs string }
+
 var (
 	unfinishedMark = regexp.MustCompile(`\.(crdownload|download|part|partial|tmp)$`)
 	copyMark       = regexp.MustCompile(` ?\([0-9]{1,3}\)(\.|$)`)
@@ -31,27 +34,30 @@ func WithoutBrowserMarks(path string) string {
 func lastPart(path string) string { return path[strings.LastIndex(path, "/")+1:] }
 
 // matchFiles applies A.
-func matchFiles(files []File, all []subject, renamed bool) error {
+func matchFiles(files []File, all []subject, renamed bool) (renamings []Renaming, err error) {
 	if len(files) == 0 {
-		return refuse("artifact.missing")
+		return nil, refuse("artifact.missing")
 	}
 	artifacts := slices.DeleteFunc(slices.Clone(all), func(a subject) bool { return a.uri != "" })
 	found := map[string]bool{}
 	for _, file := range files {
 		artifact, err := file.artifact(artifacts, renamed)
 		if err != nil {
-			return err
+			return nil, err
+		}
+		if file.calledLike(artifacts) == nil {
+			renamings = append(renamings, Renaming{file.Path, artifact.name})
 		}
 		found[artifact.name] = true
 	}
 	if slices.ContainsFunc(files, func(f File) bool { return f.InFolder }) {
 		for _, artifact := range artifacts {
 			if !found[artifact.name] {
-				return refusef("artifact.missing", "%s is missing", shown.Foreign(artifact.name))
+				return nil, refusef("artifact.missing", "%s is missing", shown.Foreign(artifact.name))
 			}
 		}
 	}
-	return nil
+	return renamings, nil
 }
 
 // artifact returns the artifact that the file is.
@@ -63,8 +69,11 @@ func (f File) artifact(artifacts []subject, renamed bool) (subject, error) {
 		return *called, nil
 	}
 	same := first(artifacts, func(a subject) bool { return a.hash == f.Hash })
+	if same == nil && f.InFolder {
+		return subject{}, refuseFor("artifact.other", "extra", "%s is not part of the release", shown.Foreign(f.Path))
+	}
 	if same == nil {
-		return subject{}, refusef("artifact.other", "%s is no part of the release", shown.Foreign(f.Path))
+		return subject{}, refusef("artifact.other", "%s is not part of the release", shown.Foreign(f.Path))
 	}
 	if !renamed {
 		return subject{}, refusef("artifact.renamed", "%s was approved as %s", shown.Foreign(f.Path), shown.Foreign(same.name))

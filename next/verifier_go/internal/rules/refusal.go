@@ -16,8 +16,9 @@ import (
 
 // Refusal is the answer no.
 type Refusal struct {
-	Code string
-	Fact string // what the code alone does not say, or "". It is safe to show
+	Code  string
+	Fact  string // what the code alone does not say, or "". It is safe to show
+	Cause string // which of a code's causes it is, where they call for different steps; or ""
 }
 
 func (r *Refusal) Error() string { return r.Code + ": " + r.Fact }
@@ -25,7 +26,11 @@ func (r *Refusal) Error() string { return r.Code + ": " + r.Fact }
 func refuse(code string) error { return &Refusal{Code: code} }
 
 func refusef(code, fact string, values ...any) error {
-	return &Refusal{code, fmt.Sprintf(fact, values...)}
+	return refuseFor(code, "", fact, values...)
+}
+
+func refuseFor(code, cause, fact string, values ...any) error {
+	return &Refusal{code, fmt.Sprintf(fact, values...), cause}
 }
 
 // AsRefusal returns the refusal in an error. Any other error is a defect of this program.
@@ -34,7 +39,7 @@ func AsRefusal(err error) *Refusal {
 	if errors.As(err, &refusal) {
 		return refusal
 	}
-	return &Refusal{"defect", strconv.QuoteToASCII(err.Error())}
+	return &Refusal{Code: "defect", Fact: strconv.QuoteToASCII(err.Error())}
 }
 
 // Exit returns the exit code of section 6.

@@ -129,8 +129,10 @@ func (c ceremony) revocation(p *policy) revocation {
 // fresh applies S2.
 func (s *Status) fresh(trust *Trust, at time.Time) error {
 	switch {
-	case s.signedAt.After(at.Add(clockSkew)) || s.entry.at.After(at.Add(clockSkew)):
-		return refuse("clock.behind")
+	case s.signedAt.After(at.Add(clockSkew)):
+		return datedAhead("the status file", s.signedAt, at)
+	case s.entry.at.After(at.Add(clockSkew)):
+		return datedAhead("the status file", s.entry.at, at)
 	case at.After(s.signedAt.Add(trust.maxSignedAge)):
 		return refusef("status.stale", "it was signed on %s", shown.Instant(s.signedAt))
 	case at.After(s.entry.at.Add(trust.maxWitnessedAge)):
@@ -139,6 +141,10 @@ func (s *Status) fresh(trust *Trust, at time.Time) error {
 		return refusef("policy.expired", "it expired on %s", shown.Instant(s.policy.expires))
 	}
 	return nil
+}
+
+func datedAhead(document string, dated, at time.Time) error {
+	return refusef("clock.behind", "%s is dated %s, but the clock says %s", document, shown.Instant(dated), shown.Instant(at))
 }
 
 // Decide applies S4: it returns the status that decides, or nil, with the revocations of all.

@@ -11,6 +11,7 @@ import (
 	"unicode"
 
 	"quorumseal.dev/verifier/internal/proofs"
+	"quorumseal.dev/verifier/internal/shown"
 	"quorumseal.dev/verifier/internal/strictjson"
 )
 
@@ -42,14 +43,20 @@ func (f field) expect(holds bool, what string) bool {
 }
 
 func (f field) is(kind strictjson.Kind, what string) bool {
-	return f.expect(f.value != nil && f.value.Kind == kind, what)
+	if f.value == nil {
+		return f.expect(false, what+", but is missing")
+	}
+	return f.expect(f.value.Kind == kind, what)
 }
 
 // only allows an object no other fields than these. One that it lacks is a fault when it is read.
 func (f field) only(names ...string) {
 	if f.is(strictjson.Object, "an object") {
 		for _, member := range f.value.Items {
-			f.expect(slices.Contains(names, member.Name), "without other fields than the format's")
+			if !slices.Contains(names, member.Name) {
+				f.expect(false, "without the unknown field "+shown.Foreign(member.Name))
+				return
+			}
 		}
 	}
 }

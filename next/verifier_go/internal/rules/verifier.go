@@ -30,8 +30,10 @@ type Release struct {
 	ApprovedAt       time.Time
 	Seats            []Seats
 	Waivers          []string
+	Renamings        []Renaming
 	Ends             time.Time // zero unless it is a break-glass
-	KnownUntil       time.Time // up to when witnesses vouch that it was not revoked; zero without a status
+	KnownUntil       time.Time // up to when witnesses vouch that it was not revoked, never later than now; zero without a status
+	NotFresh         error     // what S2 would say of a status that was not required, or nil
 }
 
 // Provisional tells a break-glass from a release.
@@ -70,11 +72,12 @@ func Verify(bundleFile []byte, q Question) (*Release, error) {
 	if !r.releases() || !q.names(r) {
 		return nil, refusef("release.other", "it is a %s of %s %s", r.action, r.product, r.version)
 	}
-	if err := matchFiles(q.Files, r.artifacts, q.Renamed); err != nil {
+	renamings, err := matchFiles(q.Files, r.artifacts, q.Renamed)
+	if err != nil {
 		return nil, err
 	}
 	if c.commit.at.After(q.At.Add(clockSkew)) {
-		return nil, refuse("clock.behind")
+		return nil, datedAhead("the bundle", c.commit.at, q.At)
 	}
 
 	// V3. The past is closed.
@@ -115,12 +118,16 @@ func Verify(bundleFile []byte, q Question) (*Release, error) {
 	}
 
 	// V6. Revocations.
-	release := &Release{r.product, r.version, c.commit.at, seats, r.waivers, c.end(own), time.Time{}}
+	release := &Release{
+		Product: r.product, Version: r.version, ApprovedAt: c.commit.at,
+		Seats: seats, Waivers: r.waivers, Renamings: renamings, Ends: c.end(own),
+	}
 	if q.Status != nil {
 		if err := q.notRevoked(r); err != nil {
 			return nil, err
 		}
-		release.KnownUntil = q.Status.entry.at
+		release.KnownUntil = slices.MinFunc([]time.Time{q.Status.entry.at, q.At}, time.Time.Compare)
+		release.NotFresh = q.Status.fresh(q.Trust, q.At)
 	}
 
 	// V7. Break-glass.
@@ -169,12 +176,16 @@ func (q Question) notRevoked(r *request) (held error) {
 	for _, revoked := range q.Status.revocations {
 		named := revoked.version == r.version ||
 			slices.ContainsFunc(revoked.artifacts, func(hash string) bool { return hashes[hash] })
+		what := revoked.product + " " + revoked.version
+		if revoked.version != r.version {
+			what += ", which has the same bytes as this " + r.version
+		}
 		switch {
 		case revoked.product != r.product || !named || r.lifts.has(revoked.commit):
 		case revoked.until.IsZero():
-			return refusef("release.revoked", "the revocation is of %s %s", revoked.product, revoked.version)
+			return refusef("release.revoked", "the revocation is of %s", what)
 		case q.At.Before(revoked.until):
-			held = refusef("release.held", "the hold on %s %s ends on %s", revoked.product, revoked.version, shown.Instant(revoked.until))
+			held = refusef("release.held", "until %s, the hold is on %s", shown.Instant(revoked.until), what)
 		}
 	}
 	return held

@@ -5,6 +5,7 @@ package strictjson
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -63,11 +64,16 @@ func Parse(data []byte) (value *Value, canonical bool, err error) {
 		return nil, false, errors.New("it is not UTF-8")
 	}
 	p := parser{rest: string(data), canonical: true}
-	if value, err = p.value(0); err != nil {
-		return nil, false, err
+	if p.take("\ufeff") {
+		return nil, false, errors.New("it begins with a byte order mark")
 	}
-	if p.space(); p.rest != "" {
-		return nil, false, errSyntax
+	value, err = p.value(0)
+	if p.space(); err == nil && p.rest != "" {
+		err = errSyntax
+	}
+	if err != nil {
+		read := string(data[:len(data)-len(p.rest)])
+		return nil, false, fmt.Errorf("%w: see line %d", err, 1+strings.Count(read, "\n"))
 	}
 	return value, p.canonical, nil
 }

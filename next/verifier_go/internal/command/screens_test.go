@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package command
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// screenOf runs the case of the working folder.
+func screenOf(t *testing.T, more ...string) string {
+	_, screen := run(append(readCase(t).Words, more...)...)
+	return screen
+}
+
+func TestScreenSaysWhatIsWrongAndWhatToDo(t *testing.T) {
+	for name, wanted := range map[string]string{
+		"A-consumer-allows-another-name":              "! download was approved under the name widget.tar.gz",
+		"A-folder-has-file-too-many":                  "is not part of the release)\n  Leave it out",
+		"V6-bytes-were-revoked-under-another-version": ", which has the same bytes as this ",
+		"V6-bytes-are-held-under-another-version":     ", which has the same bytes as this ",
+		"S2-required-status-was-signed-too-long-ago":  "? Cannot tell now whether you may use widget.tar.gz",
+		"S2-required-status-is-signed-too-far-ahead":  "dated 4 Jan 2027, 09:05 UTC, but the clock says 4 Jan 2027, 09:00 UTC",
+		"V2-commit-is-too-far-ahead":                  "(the bundle is dated 4 Jan 2027",
+		"command-no-trust-file-is-named":              "A trust file says whose approval you accept",
+		"documents-trust-file-has-unknown-field":      "without the unknown field ",
+		"documents-trust-file-lacks-field":            "but is missing)\n  Correct it",
+		"json-trust-file-has-last-comma":              "see line 1)\n  Correct it",
+		"json-trust-file-has-byte-order-mark":         "byte order mark)\n  Correct it",
+		"json-bundle-has-space":                       "let no program reformat it",
+	} {
+		enter(t, name)
+		if screen := unwrapped(t, screenOf(t)); !strings.Contains(screen, wanted) {
+			t.Errorf("%s: wanted %q in\n%s", name, wanted, screen)
+		}
+	}
+}
+
+func TestAStatusThatIsNotFreshDoesNotReassure(t *testing.T) {
+	for name, wanted := range map[string]string{
+		"S2-status-that-is-not-required-is-years-old":   " 4 Jan 2027, 09:00 UTC, 3285 days ago: the status file is too old. Download",
+		"S2-status-that-is-not-required-is-of-future":   ": the status file is dated in the future. Check your clock.",
+		"S2-former-witnesses-keep-expired-policy-fresh": "the status file's policy has expired. Download",
+	} {
+		enter(t, name)
+		trust, err := os.ReadFile("trust.json")
+		must(t, err)
+		lenient := strings.Replace(string(trust), "true", "false", 1) // its only boolean requires a status
+		must(t, os.WriteFile("trust.json", []byte(lenient), 0o600))
+		for _, answer := range []string{unwrapped(t, screenOf(t)), screenOf(t, "--json")} {
+			reassures := strings.Contains(answer, "Not revoked") || strings.Contains(answer, "not_revoked_up_to")
+			if reassures || !strings.Contains(answer, "? Whether it was revoked since") || !strings.Contains(answer, wanted) {
+				t.Errorf("%s: wanted %q in\n%s", name, wanted, answer)
+			}
+		}
+	}
+}
+
+func TestAFreshStatusVouchesForNoTimeAfterNow(t *testing.T) {
+	enter(t, "S2-required-statuss-entry-is-five-minutes-ahead")
+	if answer := screenOf(t, "--json"); !strings.Contains(answer, `"not_revoked_up_to":"2027-01-04T09:00:00Z"`) {
+		t.Error(answer)
+	}
+}
+
+func TestABreakGlassGetsNoTick(t *testing.T) {
+	enter(t, "V7-newest-policy-would-allow-break-glass")
+	screen := screenOf(t)
+	if !strings.HasPrefix(screen, "! widget.tar.gz is widget 1.0, a break-glass release") || strings.Contains(screen, "✓") {
+		t.Error(screen)
+	}
+}
+
+func TestReadmeShowsTheExamplesRealScreen(t *testing.T) {
+	readme, err := os.ReadFile("../../README.md")
+	must(t, err)
+	t.Chdir("../../..")
+	_, example, _ := strings.Cut(strings.ReplaceAll(string(readme), "\\\n", ""), `$ "$verify"`)
+	words, rest, _ := strings.Cut(example, "\n")
+	wanted, _, _ := strings.Cut(rest, "```")
+	if _, screen := run(strings.Fields(words)...); screen != wanted {
+		t.Errorf("wanted\n%s\ngot\n%s", wanted, screen)
+	}
+}
+
+func TestAMissingBundleMayLieInsideTheFolder(t *testing.T) {
+	enter(t, "A-folder-is-whole-release")
+	must(t, os.Rename("bundle.json", "release/widget"+bundleSuffix))
+	_, screen := run("release", "--trust", "trust.json")
+	if !strings.Contains(unwrapped(t, screen), "inside the folder that you verify, name it with --bundle") {
+		t.Error(screen)
+	}
+}
