@@ -123,5 +123,20 @@ def test_the_runner_starts_a_real_verifier_in_each_folder() -> None:
     assert ran.returncode == 0, ran.stdout
 
 
+@pytest.mark.slow
+def test_the_runner_says_how_to_look_into_a_failure() -> None:
+    name = "C7-nobody-approves"
+    printed = run(name, "import os; raise SystemExit('in ' + os.path.basename(os.getcwd()))").stdout
+    assert RUNNER["read_case"](CONFORMANCE / "cases" / name)["says"] in printed
+    assert f"stderr: in {name}\n" in printed
+    (repeat,) = re.findall(r"repeat: (.*)", printed)
+    assert subprocess.run(["sh", "-c", repeat], capture_output=True, text=True).stderr == f"in {name}\n"
+
+
+def test_the_runner_does_not_pass_its_own_option_on() -> None:
+    ran = run("C7-nobody-approves", "--only")
+    assert (ran.returncode, "before the program" in ran.stderr) == (2, True)
+
+
 def test_the_runner_does_not_pass_where_it_has_judged_nothing() -> None:
     assert run("no-such-case", "").returncode == 2

@@ -22,6 +22,8 @@ _NEWEST_STATUS: Final = "Get {organisation}'s newest status.json, and name it wi
 EXPLANATIONS: Final = (
     ("format.unknown", "{document} is not {kind} of format 1",
      "Check that you named the right file. If so, ask {organisation} for one of format 1."),
+    ("format.malformed", "your trust file {trust} has a mistake ({detail})",
+     "Correct it. The consumer's manual says what you may change."),
     ("format.malformed", "{document} is damaged ({detail})", _AGAIN),
     ("format.malformed", "{document} is not written as format 1 demands",
      "Get it again from {organisation}, and let no program reformat it."),
@@ -35,7 +37,7 @@ EXPLANATIONS: Final = (
     ("policy.invalid", "the policy in {document} breaks the rules for policies", _REPORT),
     ("policy.too_old", "{document} is from before the policy that your trust file demands", _NEWEST_STATUS),
     ("policy.expired", "{organisation}'s policy expired on {expired}",
-     "Check your clock. If it is right, ask {organisation} to renew the policy."),
+     "Check your clock, or --at. If the time is right, ask {organisation} to renew the policy."),
     ("policy.fork", "{document} and another of your files show two histories of {organisation}'s policy",
      "Keep all these files, and tell {organisation} at once: one history is forged."),
 
@@ -54,18 +56,19 @@ EXPLANATIONS: Final = (
     ("log.proof", "{document} does not prove that it is in {organisation}'s log", _AGAIN),
     ("log.witnesses", "too few witnesses cosigned {document}: {found} of {threshold}", _AGAIN),
 
-    ("status.missing", "your trust file requires a status file, and there is none", _NEWEST_STATUS),
+    ("status.missing", "your trust file requires a status file, and none was read", _NEWEST_STATUS),
     ("status.stale", "{organisation}'s status file of {dated} is too old",
-     "Get their newest status.json, and name it with --status. Check your clock, too: it says {now}."),
+     "Get their newest status.json, and name it with --status. Your clock, or --at, says {now}."),
     ("status.signature", "{document} is not signed by {organisation}'s log", _AGAIN),
     ("status.invalid", "{document} says something else than witnesses saw", _AGAIN),
     ("status.forgets", "of {document} and {kept}, the newer lacks the other's revocation of {release}",
      "Keep both, and tell {organisation}. If they confirm that a thief invented it, delete {kept}."),
     ("clock.behind", "{organisation} dated a file {dated}, which is still to come",
-     "Set your clock: it says {now}."),
+     "Check your clock, or --at: it says {now}."),
 
     ("bundle.missing", "no bundle for it lies beside it",
-     "Download its PRODUCT@VERSION.quorumseal.json from {organisation}, or name that with --bundle."),
+     ("Download its PRODUCT@VERSION.quorumseal.json from {organisation}. "
+      "If that lies elsewhere, or inside a folder that you verify, name it with --bundle.")),
     ("usage.bundles", "There are too many bundles to try them all", "Name the right one with --bundle."),
     ("artifact.other",
      "{path} has the hash {found:.12}…, but {organisation} approved {approved:.12}… for {release}",
@@ -83,9 +86,10 @@ EXPLANATIONS: Final = (
      "Get the files and the bundle of the release that you want."),
     ("release.unlisted", "{organisation}'s status file does not vouch for {document}",
      "Try their newest status.json. If that does not help, tell them: the bundle may be forged."),
-    ("release.revoked", "{organisation} revoked {release}", _REPLACE),
+    ("release.revoked", "it is, or has the same bytes as, {release}, which {organisation} revoked", _REPLACE),
     ("release.revoked_key", "its approval needs a key that {organisation} has revoked", _REPLACE),
-    ("release.held", "{organisation} has put {release} on hold until {until}",
+    ("release.held",
+     "it is, or has the same bytes as, {release}, which {organisation} has put on hold until {until}",
      "Ask {organisation} why, or wait and verify it again with their newest status.json."),
     ("release.lapsed", "it was a break-glass release, which ended on {until}",
      "Ask {organisation} for the bundle of its ratification, or for another version."),
@@ -96,7 +100,7 @@ EXPLANATIONS: Final = (
 )
 # fmt: on
 
-_FILE_NAMES: Final = ("document", "kept", "path", "name")
+_FILE_NAMES: Final = ("document", "kept", "trust", "path", "name")
 _MAX_LISTED: Final = 5
 
 

@@ -11,7 +11,7 @@ from quorumseal.consumer.explanations import explaining
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW, MAX_DOCUMENT_BYTES
 from quorumseal.kernel.status import VerifiedStatus, merge_statuses, open_status
 from quorumseal.kernel.trust import Trust, read_trust
-from quorumseal.terminal.foreign_text import visible
+from quorumseal.terminal.foreign_text import as_word, visible
 from quorumseal.value import Value, replace
 
 FETCH_SECONDS: Final = 15
@@ -27,6 +27,7 @@ class Knowledge(Value):
     status: VerifiedStatus | None
     """All of them, merged."""
     looks_beside: bool
+    fetch_failed: bool
     warnings: tuple[str, ...] = ()
 
     def revocations_until(self, at: datetime) -> datetime | None:
@@ -57,12 +58,21 @@ def gather_knowledge(trust_path: str, status_path: str | None, *, offline: bool)
     with explaining(organisation=trust.organisation, document=kept_status_path(trust_path)):
         status = merge_statuses(statuses) if statuses else None
     looks_beside = status_path is None and url is None
-    return Knowledge(trust=trust, status=status, looks_beside=looks_beside, warnings=tuple(warnings))
+    return Knowledge(
+        trust=trust,
+        status=status,
+        looks_beside=looks_beside,
+        fetch_failed=bool(warnings),
+        warnings=tuple(warnings),
+    )
 
 
 def add_status_beside(known: Knowledge, folder: str) -> Knowledge:
     """Pass over a false one: whoever put it there could as well have left it out."""
     path = os.path.join(folder, "status.json")
+    if known.fetch_failed and os.path.lexists(path):
+        warning = f"{as_word(path)} was not read, because of status_url: name it with --status."
+        return replace(known, warnings=(*known.warnings, warning))
     if not known.looks_beside or not os.path.lexists(path):
         return known
     try:
@@ -88,7 +98,7 @@ def read_kept_status(trust_path: str, trust: Trust) -> VerifiedStatus | None:
 
 
 def read_trust_file(path: str) -> Trust:
-    with explaining(organisation="the organisation", document=path, kind="a trust file"):
+    with explaining(organisation="the organisation", document=path, trust=path, kind="a trust file"):
         return read_trust(read_bytes(path, MAX_DOCUMENT_BYTES))
 
 

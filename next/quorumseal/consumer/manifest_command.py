@@ -20,6 +20,8 @@ from quorumseal.terminal.screen import Screen, print_json, progress_meter
 from quorumseal.terminal.times import time_text
 
 MAX_SHOWN: Final = 20
+# Neither a break-glass nor a missing file may hide a forgery.
+_GRAVEST_FIRST: Final = (Exit.REFUSED, Exit.REVOKED, Exit.PROVISIONAL, Exit.CANNOT_TELL, Exit.USAGE)
 
 _Results: TypeAlias = Sequence[tuple[Listed, Result]]
 
@@ -36,8 +38,8 @@ def run_manifest(arguments: Namespace, terms: Terms) -> int:
         *dict.fromkeys(text for _, each in results for text in each.warnings),
         *at_warnings(arguments.at),
     ]
-    # The lowest exit code is the gravest: a break-glass must not hide a forgery.
-    code = min((refusal.code for _, refusal in refused), key=exit_code_of, default=None)
+    codes = (refusal.code for _, refusal in refused)
+    code = min(codes, key=lambda each: _GRAVEST_FIRST.index(exit_code_of(each)), default=None)
 
     if arguments.junit is not None:
         replace_file(arguments.junit, _junit_xml(results).encode())
@@ -56,11 +58,11 @@ def _draw_refused(
 ) -> None:
     screen = Screen(sys.stderr)
     screen.say(Mark.FAILED, f"Not verified: {len(refused):,} of {total:,}. Do not use these:")
-    shown = refused[:MAX_SHOWN]
-    screen.facts((as_word(each.path), f"{refusal.reason} [{refusal.code}]") for each, refusal in shown)
+    screen.facts(
+        (as_word(each.path), f"{refusal.reason}. {refusal.next_step} [{refusal.code}]")
+        for each, refusal in refused[:MAX_SHOWN]
+    )
     _draw_rest(screen, len(refused), warnings)
-    for next_step in dict.fromkeys(refusal.next_step for _, refusal in shown):
-        screen.add(next_step)
 
 
 def _draw_verified(

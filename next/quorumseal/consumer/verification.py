@@ -158,14 +158,13 @@ def _try_in_turn(bundles: Sequence[str], question: Question, known: Knowledge, a
 
 
 def _judge_by(bundle: str, question: Question, known: Knowledge, at: datetime) -> Verified:
-    wanted = " ".join(filter(None, (question.product, question.version)))
     is_one_file = len(question.files) == 1 and not question.files[0].in_folder
     with explaining(
         organisation=known.trust.organisation,
         document=bundle,
         kind="a bundle",
         now=at,
-        wanted=f"a release of {wanted}" if wanted else "a release",
+        wanted=_wanted_text(question),
         **({"path": "it"} if is_one_file else {}),  # the lead names it
     ):
         data = read_bytes(bundle, MAX_DOCUMENT_BYTES)
@@ -179,6 +178,12 @@ def _judge_by(bundle: str, question: Question, known: Knowledge, at: datetime) -
         known=known,
         revocations_known_until=known.revocations_until(at),
     )
+
+
+def _wanted_text(question: Question) -> str:
+    if question.product is None:
+        return f"version {question.version}" if question.version else "a release"
+    return f"a release of {question.product} {question.version or ''}".rstrip()
 
 
 @contextmanager

@@ -24,7 +24,10 @@ ABOUT: Final = """\
 Check that files are a release that a quorum approved. Bundle and status file
 are found beside the first path. Only exit code 0 means that you may use them.
 
-  quorumseal verify widget.tar.gz --trust trust.json --version 1.0"""
+  quorumseal verify widget.tar.gz --trust trust.json --version 1.0
+
+Exit codes: 0 verified, 1 a defect, 2 wrong usage or an unreadable file,
+3 refused, 4 revoked, held or lapsed, 6 a break-glass, 7 cannot tell now."""
 
 
 def add_arguments(parser: ArgumentParser) -> None:

@@ -35,6 +35,7 @@ def start(
         ("verfy", 2, "Did you mean quorumseal verify?"),
         ("trust", 2, "Did you mean quorumseal trust update?"),
         ("\x1b[2J", 2, r"no command $'\x1b[2J'"),
+        ("verify --help", 0, "7 cannot tell now"),
         ("verify x", 2, "add --trust"),
         ("verify x --trust t --allow", 2, "unrecognized arguments: --allow"),
         ("verify x --trust t --trust=u", 2, "--trust is given twice"),

@@ -42,10 +42,9 @@ def test_a_bad_file_is_refused_by_its_name(downloads: Downloads, name: str) -> N
     for damage, code in DAMAGE.values():
         downloads.put(name, damage(good))
         check_refused(downloads.verify(LINE), 3, code, name)
+    fault = "has a mistake" if name == "trust.json" else "is damaged"
     os.truncate(downloads.folder / name, 1 << 40)
-    check_refused(
-        downloads.verify(LINE), 3, MALFORMED, f"{name} is damaged (it has more than 8,388,608 bytes)"
-    )
+    check_refused(downloads.verify(LINE), 3, MALFORMED, f"{name} {fault} (it has more than 8,388,608 bytes)")
 
 
 def test_a_status_of_another_organisation_is_refused_whatever_it_calls_itself(downloads: Downloads) -> None:
@@ -67,7 +66,7 @@ def test_a_clock_that_is_years_off_is_named(downloads: Downloads, year: str, cod
         "--at",
         f"{year}-01-01T00:00:00Z",
     )
-    check_refused(ran, 7, code, f"it says 1 Jan {int(year)}")
+    check_refused(ran, 7, code, f"says 1 Jan {int(year)}")
 
 
 @for_each_row(

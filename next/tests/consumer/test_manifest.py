@@ -61,7 +61,7 @@ def test_the_exit_code_is_that_of_the_gravest_refusal(downloads: Downloads) -> N
         3,
         "release.other",
     )
-    assert downloads.answer(write_list(downloads, hurried, {"path": "absent"})) == (2, "usage.file")
+    assert downloads.answer(write_list(downloads, hurried, {"path": "absent"})) == (6, "release.provisional")
     allowed = downloads.verify(write_list(downloads, hurried) + " --allow-break-glass")
     assert (allowed.exit, allowed.out[0]) == (0, "!")
 
@@ -111,7 +111,7 @@ def test_junit_has_a_case_for_each_entry_whatever_it_is_called(downloads: Downlo
     hostile = ['"/><testcase name="fake', "\x01\x1b]]>&\uffff"]
     downloads.put(hostile[1], b"evil")
     options = write_list(downloads, *({"path": name} for name in ("widget.tar.gz", *hostile)))
-    assert downloads.verify(f"{options} --junit report.xml").exit == 2
+    assert downloads.verify(f"{options} --junit report.xml").exit == 3
     suite = ElementTree.parse(downloads.folder / "report.xml").getroot()  # noqa: S314 - we wrote it
     assert (suite.get("tests"), suite.get("failures")) == ("3", "2")
     assert [[each.get("type") for each in case] for case in suite] == [[], ["usage.file"], ["artifact.other"]]

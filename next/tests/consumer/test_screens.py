@@ -64,6 +64,10 @@ def scenes(downloads: Downloads) -> Iterator[tuple[str, int, str]]:
     acme = downloads.acme
     yield "Without a status file", 0, ARTIFACT
     yield "Another version", 3, f"{ARTIFACT} --product widget --version 2.0"
+    yield "Another version, of whichever product", 3, f"{ARTIFACT} --version 1.1"
+    downloads.put("trust.json", b'{"organisation": "acme}')
+    yield "A slip in the trust file", 3, ARTIFACT
+    downloads.trust()
     downloads.put("copy.tar.gz", GOOD)
     yield "Renamed", 3, "copy.tar.gz"
     yield "Renamed on purpose", 0, f"copy.tar.gz {ARTIFACT} --renamed"
@@ -85,7 +89,7 @@ def scenes(downloads: Downloads) -> Iterator[tuple[str, int, str]]:
     yield "A false status beside", 0, f"alone/{ARTIFACT} --bundle {BUNDLE}"
     listed = [{"type": "file", "path": path} for path in (ARTIFACT, "copy.tar.gz", "absent.zip")]
     downloads.put("list.json", json.dumps({"artifacts": listed}).encode())
-    yield "A list", 2, "--manifest list.json"
+    yield "A list", 3, "--manifest list.json"
 
     downloads.put("hurry.json", acme.release("alice carol", action="break-glass"))
     downloads.put("status.json", acme.status())

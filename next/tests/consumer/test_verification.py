@@ -29,9 +29,7 @@ def test_a_program_gets_the_release_and_no_output(
 
 def test_a_program_gets_a_refusal_with_code_and_sentence(downloads: Downloads) -> None:
     file, trust, at = downloads.folder / "widget.tar.gz", downloads.folder / "trust.json", downloads.acme.now
-    with pytest.raises(
-        quorumseal.Refusal, match=r"^Do not use .* you asked for a release of 2\.0$"
-    ) as caught:
+    with pytest.raises(quorumseal.Refusal, match=r"^Do not use .* you asked for version 2\.0$") as caught:
         quorumseal.verify(file, trust=trust, version="2.0", at=at)
     assert caught.value.code == "release.other"
 

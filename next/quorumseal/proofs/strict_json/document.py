@@ -39,9 +39,8 @@ def read_json(data: bytes, *, max_bytes: int = DEFAULT_MAX_BYTES) -> JsonValue:
     try:
         value, end = _DECODER.raw_decode(text, len(text) - len(text.lstrip(_WHITESPACE)))
     except json.JSONDecodeError as error:
-        raise FormatError(
-            f"this is not JSON at line {error.lineno} column {error.colno}: {error.msg}"
-        ) from None
+        what = error.msg.removesuffix(" at").removesuffix(" starting")  # the place is said before it
+        raise FormatError(f"this is not JSON at line {error.lineno} column {error.colno}: {what}") from None
     if text[end:].strip(_WHITESPACE):
         raise FormatError(f"{quoted(text[end:])} follows the document")
     may_have_surrogate = "\\ud" in text or "\\uD" in text
