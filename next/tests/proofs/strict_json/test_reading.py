@@ -116,6 +116,7 @@ READ: list[tuple[str, bytes, JsonValue]] = [
     ("the largest integer", str(MAX_INTEGER).encode(), MAX_INTEGER),
     ("the smallest integer", str(-MAX_INTEGER).encode(), -MAX_INTEGER),
     ("zero", b"0", 0),
+    ("a surrogate pair among other values", b'[1, "a", "\\ud83d\\ude00"]', [1, "a", "\U0001f600"]),
     ("a surrogate pair", b'"\\ud83d\\ude00"', "\U0001f600"),
     ("composed letters", '"\u00e9"'.encode(), "\u00e9"),
     ("letters that are not composed, and stay so", '"e\u0301"'.encode(), "e\u0301"),
