@@ -2,6 +2,7 @@
 """How much the tests count: bounded by default, to the end where ``QUORUMSEAL_DEEP`` is set."""
 
 import os
+import signal
 from collections.abc import Callable
 
 import pytest
@@ -9,6 +10,8 @@ from hypothesis import HealthCheck, settings
 
 DEEP = bool(os.environ.get("QUORUMSEAL_DEEP"))
 
+# Started in the background, this process ignores interrupts, and so would every program that it starts.
+signal.signal(signal.SIGINT, signal.default_int_handler)
 # What a screen looks like is for each test to say.
 os.environ.pop("NO_COLOR", None)
 
