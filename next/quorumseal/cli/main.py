@@ -12,8 +12,10 @@ from typing import Final, NoReturn
 
 from quorumseal.cli.refusals import Exit, ExplainedError, draw_refusal, exit_code_of
 from quorumseal.cli.table import COMMANDS
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import Refusal
 from quorumseal.terminal.foreign_text import as_word, visible
-from quorumseal.terminal.layout import Mark, align
+from quorumseal.terminal.layout import align
 from quorumseal.terminal.screen import Screen, print_json
 
 _HELP_WIDTH: Final = 79
@@ -35,12 +37,12 @@ def main(words: Sequence[str]) -> int:
         code = _answer(list(words))
         sys.stdout.flush()
     except KeyboardInterrupt:
-        Screen(sys.stderr).say(Mark.FAILED, "Interrupted.")
+        Screen(sys.stderr).say(Mark.ALARM, "Interrupted.")
         return Exit.INTERRUPTED
     except BrokenPipeError:  # the reader, such as ``head``, has left: half an answer is no success
         return Exit.USAGE
     except OSError as error:  # commands explain their own files, so this is standard output
-        Screen(sys.stderr).say(Mark.FAILED, f"The answer cannot be written: {error.strerror}.")
+        Screen(sys.stderr).say(Mark.ALARM, f"The answer cannot be written: {error.strerror}.")
         return Exit.USAGE
     return code
 
@@ -49,11 +51,20 @@ def _answer(words: list[str]) -> int:
     name = next((each for each in COMMANDS if words[: len(each.split())] == each.split()), None)
     try:
         return _run(name, words[len(name.split()) :]) if name else _answer_without_command(words)
-    except ExplainedError as refusal:
+    except Refusal as unexplained:
+        refusal = _explain(unexplained)
         draw_refusal(refusal)
         if name and "--json" in words:
             print_json({COMMANDS[name].claim: False, **refusal.to_json()})
         return exit_code_of(refusal.code)
+
+
+def _explain(refusal: Refusal) -> ExplainedError:
+    if isinstance(refusal, ExplainedError):
+        return refusal
+    from quorumseal.cli.explanations import explain_to_member
+
+    return explain_to_member(refusal)
 
 
 def _run(name: str, words: list[str]) -> int:
@@ -103,9 +114,13 @@ class _Parser(ArgumentParser):
                 self.error(f"{as_word(word)} looks like an option, but is also the name of a file here")
             if word == "--":
                 return
-            if (name := word.partition("=")[0]) in seen:
+            if (name := word.partition("=")[0]) in seen and not self._is_repeatable(name):
                 self.error(f"{as_word(name)} is given twice")
             seen.add(name)
+
+    def _is_repeatable(self, option: str) -> bool:
+        action = self._option_string_actions.get(option)
+        return action is not None and isinstance(action.default, list)
 
     def parse(self, words: Sequence[str]) -> Namespace:
         """Parse words whose positional arguments may stand before and after options.

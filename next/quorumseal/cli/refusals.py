@@ -6,8 +6,9 @@ from collections.abc import Mapping
 from enum import IntEnum
 from typing import Final
 
+from quorumseal.record.marks import Mark
 from quorumseal.refusal import Fact, Refusal
-from quorumseal.terminal.layout import GAP, Mark
+from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 
 
@@ -34,6 +35,7 @@ _EXITS: Final = {
     "status.missing": Exit.CANNOT_TELL,
     "status.stale": Exit.CANNOT_TELL,
     "clock.behind": Exit.CANNOT_TELL,
+    "coordinator.unreachable": Exit.CANNOT_TELL,
 }
 
 
@@ -70,7 +72,7 @@ class ExplainedError(Refusal):
 def draw_refusal(refusal: ExplainedError) -> None:
     """Write to standard error, so that no script takes it for an answer."""
     screen = Screen(sys.stderr)
-    screen.say(Mark.UNKNOWN if exit_code_of(refusal.code) is Exit.CANNOT_TELL else Mark.FAILED, f"{refusal}.")
+    screen.say(Mark.UNKNOWN if exit_code_of(refusal.code) is Exit.CANNOT_TELL else Mark.ALARM, f"{refusal}.")
     for warning in refusal.warnings:
         screen.say(Mark.WARNING, warning, indent=GAP)
     screen.add(f"{refusal.next_step} [{refusal.code}]")

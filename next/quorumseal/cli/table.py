@@ -6,24 +6,83 @@ from typing import Final
 from quorumseal.value import Value
 
 
-class Command(Value):
+class Command(Value, kw_only=False):
     """Its module has ``ABOUT``, ``add_arguments(parser)`` and ``run(arguments) -> int``."""
 
-    help: str
     module: str
-    claim: str
+    help: str
+    claim: str = "done"
     """The field of its JSON that is false after a refusal."""
 
 
+_RELEASES: Final = "signer_agent.releases"
+_ORGANISATION: Final = "signer_agent.organisation"
+_OPERATOR: Final = "coordinator.operator"
+_AUDIT: Final = "quorumseal_addons.audit"
+
+# fmt: off
 COMMANDS: Final = {
     "verify": Command(
-        help="check that files are a release that a quorum approved",
-        module="quorumseal.consumer.verify_command",
-        claim="verified",
+        "quorumseal.consumer.verify_command",
+        "check that files are a release that a quorum approved",
+        "verified",
     ),
     "trust update": Command(
-        help="move a trust file on to the organisation's newest root and policy",
-        module="quorumseal.consumer.trust_command",
-        claim="trusted",
+        "quorumseal.consumer.trust_command", "move a trust file on to the newest root and policy", "trusted"
     ),
+
+    "start": Command(f"{_RELEASES}.start_command", "ask for the approval of a release"),
+    "extend": Command(f"{_RELEASES}.extend_command", "give a request more time"),
+    "cancel": Command(f"{_RELEASES}.cancel_command", "take your request back"),
+    "remind": Command(f"{_RELEASES}.remind_command", "remind those who have not decided"),
+    "revoke": Command(f"{_RELEASES}.revoke_command", "ask to take a release back for good"),
+    "break-glass": Command(f"{_RELEASES}.break_glass_command", "release with fewer people, for a while"),
+    "hold": Command(f"{_RELEASES}.hold_command", "stop a release with fewer people, for a while"),
+    "report": Command(f"{_RELEASES}.report_command", "say what happened in a break-glass"),
+
+    "list": Command(f"{_RELEASES}.list_command", "list releases; those that wait for you come first"),
+    "review": Command(f"{_RELEASES}.review_command", "look at what you are asked to approve"),
+    "approve": Command(f"{_RELEASES}.approve_command", "review a request, and sign your approval"),
+    "reject": Command(f"{_RELEASES}.reject_command", "sign your no, or veto a break-glass"),
+    "show": Command(f"{_RELEASES}.show_command", "show how a release stands, and who is missing"),
+    "wait": Command(f"{_RELEASES}.wait_command", "wait until a release is decided"),
+    "fetch": Command(f"{_RELEASES}.fetch_command", "get a release's bundle, or a copy of the log"),
+    "submit": Command(f"{_RELEASES}.submit_command", "send what an air-gapped signer has signed"),
+
+    "join": Command(f"{_ORGANISATION}.join_command", "join an organisation by its invitation"),
+    "agent run": Command("signer_agent.service.run_command", "keep reading and cosigning the log"),
+    "policy show": Command(f"{_ORGANISATION}.show_command", "show the policy in words"),
+    "policy check": Command(f"{_ORGANISATION}.check_command", "say what a policy.toml would change"),
+    "policy edit": Command(f"{_ORGANISATION}.edit_command", "propose a change of the policy"),
+    "policy sign": Command(f"{_ORGANISATION}.sign_command", "read a proposed policy, and sign it"),
+    "key rotate": Command(f"{_ORGANISATION}.rotate_command", "change to a new key of yours"),
+    "key block": Command(f"{_ORGANISATION}.block_command", "stop a lost or stolen key at once"),
+
+    "try": Command(f"{_OPERATOR}.try_command", "play a whole release on this machine"),
+    "doctor": Command(
+        "quorumseal.cli.doctor_command", "find out what is wrong with an agent or a coordinator"
+    ),
+    "coordinator init": Command(f"{_OPERATOR}.init_command", "set up a coordinator, and invite the founders"),
+    "coordinator invite": Command(f"{_OPERATOR}.invite_command", "invite a newcomer or an auditor"),
+    "coordinator run": Command(f"{_OPERATOR}.run_command", "serve the organisation"),
+    "coordinator backup": Command(f"{_OPERATOR}.backup_command", "write a backup while it runs"),
+    "coordinator restore": Command(
+        f"{_OPERATOR}.restore_command", "restore from a backup, or from an agent's copy"
+    ),
+    "coordinator rotate-key": Command(f"{_OPERATOR}.rotate_key_command", "propose a new key for the log"),
+
+    "audit ask": Command(f"{_AUDIT}.ask_command", "answer an auditor's question"),
+    "audit check": Command(f"{_AUDIT}.check_command", "replay the log or a pack: was any rule bent?"),
+    "audit export": Command(f"{_AUDIT}.export_command", "write an audit pack, or stream new entries"),
 }
+# fmt: on
+
+GROUPS: Final = {
+    "trust": "keep a trust file up to date",
+    "agent": "keep your agent running",
+    "policy": "show and change who may approve what",
+    "key": "replace or block a key",
+    "coordinator": "run the server",
+    "audit": "inspect the log",
+}
+"""The first words of commands that have two."""

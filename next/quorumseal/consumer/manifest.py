@@ -10,7 +10,7 @@ from quorumseal.artifacts.digests import FoundFile, find_file, hash_files
 from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.consumer.knowledge import Knowledge, add_status_beside, gather_knowledge
-from quorumseal.consumer.verification import Terms, Verified, folder_of, judge
+from quorumseal.consumer.verification import Demands, Verified, folder_of, judge
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.files import File
 from quorumseal.proofs.strict_json.document import read_json
@@ -28,19 +28,19 @@ class Listed(Value):
 
     path: str
     trust: str
-    terms: Terms
+    demands: Demands
 
 
 _Results: TypeAlias = Iterator[tuple[Listed, Result]]
 
 
-def read_manifest(path: str, trust: str | None, terms: Terms) -> list[Listed]:
+def read_manifest(path: str, trust: str | None, demands: Demands) -> list[Listed]:
     """Paths are relative to the manifest.  What an entry leaves out comes from the command line."""
     try:
         fields = Fields(
             read_json(read_bytes(path, MAX_DOCUMENT_BYTES), max_bytes=MAX_DOCUMENT_BYTES), "manifest"
         )
-        listed = [_read_entry(each, folder_of(path), trust, terms) for each in fields.objects("artifacts")]
+        listed = [_read_entry(each, folder_of(path), trust, demands) for each in fields.objects("artifacts")]
         fields.require_all_read()
         if not listed:
             raise FormatError("it lists nothing")
@@ -70,7 +70,7 @@ def verify_manifest(listed: Sequence[Listed], progress: Progress) -> list[tuple[
     return [(each, results[each]) for each in listed]
 
 
-def _read_entry(fields: Fields, folder: str, trust: str | None, terms: Terms) -> Listed:
+def _read_entry(fields: Fields, folder: str, trust: str | None, demands: Demands) -> Listed:
     def path_in(name: str) -> str:
         text = fields.text(name)
         if not text or "\0" in text:
@@ -88,35 +88,35 @@ def _read_entry(fields: Fields, folder: str, trust: str | None, terms: Terms) ->
     if trust is None:
         raise FormatError(f"{fields.path('public_key')} is missing, and so is --trust")
     own = replace(
-        terms,
-        bundle=path_in("signature") if "signature" in fields else terms.bundle,
-        product=agreed("product", terms.product),
-        version=agreed("version", terms.version),
+        demands,
+        bundle=path_in("signature") if "signature" in fields else demands.bundle,
+        product=agreed("product", demands.product),
+        version=agreed("version", demands.version),
     )
-    return Listed(path=path_in("path"), trust=trust, terms=own)
+    return Listed(path=path_in("path"), trust=trust, demands=own)
 
 
 def _verify_under_one_trust(listed: Sequence[Listed], files: dict[Listed, File]) -> _Results:
     first = listed[0]
-    gathered = gather_knowledge(first.trust, first.terms.status, offline=first.terms.offline)
+    gathered = gather_knowledge(first.trust, first.demands.status, offline=first.demands.offline)
     for neighbours in _group(listed, lambda each: folder_of(each.path)):
         known = add_status_beside(gathered, folder_of(neighbours[0].path))
-        for alike in _group(neighbours, lambda each: each.terms):
+        for alike in _group(neighbours, lambda each: each.demands):
             yield from _verify_together(alike, files, known)
 
 
 def _verify_together(listed: Sequence[Listed], files: dict[Listed, File], known: Knowledge) -> _Results:
     """Verify a bundle once for all its files.  If only some may be at fault, halve them to find which."""
-    terms, half = listed[0].terms, len(listed) // 2
+    demands, half = listed[0].demands, len(listed) // 2
     result: Result
     try:
-        result = judge(tuple(files[each] for each in listed), folder_of(listed[0].path), known, terms)
+        result = judge(tuple(files[each] for each in listed), folder_of(listed[0].path), known, demands)
     except ExplainedError as refusal:
         result = refusal
     if (
         half
         and isinstance(result, ExplainedError)
-        and (terms.bundle is None or result.code.startswith("artifact."))
+        and (demands.bundle is None or result.code.startswith("artifact."))
     ):
         yield from _verify_together(listed[:half], files, known)
         yield from _verify_together(listed[half:], files, known)

@@ -12,10 +12,11 @@ from quorumseal.cli.files import replace_file
 from quorumseal.cli.options import at_warnings
 from quorumseal.cli.refusals import Exit, ExplainedError, exit_code_of
 from quorumseal.consumer.manifest import Listed, Result, read_manifest, verify_manifest
-from quorumseal.consumer.verification import Terms, Verified
+from quorumseal.consumer.verification import Demands, Verified
 from quorumseal.consumer.verified_screen import revocations_line, verified_json
+from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import as_word
-from quorumseal.terminal.layout import GAP, Mark
+from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json, progress_meter
 from quorumseal.terminal.times import time_text
 
@@ -26,11 +27,11 @@ _GRAVEST_FIRST: Final = (Exit.REFUSED, Exit.REVOKED, Exit.PROVISIONAL, Exit.CANN
 _Results: TypeAlias = Sequence[tuple[Listed, Result]]
 
 
-def run_manifest(arguments: Namespace, terms: Terms) -> int:
+def run_manifest(arguments: Namespace, demands: Demands) -> int:
     if arguments.paths or arguments.explain:
         reason = "--manifest takes neither paths nor --explain"
         raise ExplainedError("usage.arguments", reason, "Put the files into the list, or verify them apart.")
-    listed = read_manifest(arguments.manifest, arguments.trust, terms)
+    listed = read_manifest(arguments.manifest, arguments.trust, demands)
     results = verify_manifest(listed, progress_meter("Hashing"))
     refused = [(each, result) for each, result in results if isinstance(result, ExplainedError)]
     verified = [(each, result) for each, result in results if isinstance(result, Verified)]
@@ -49,7 +50,7 @@ def run_manifest(arguments: Namespace, terms: Terms) -> int:
     elif refused:
         _draw_refused(refused, len(results), warnings)
     else:
-        _draw_verified(verified, warnings, at=terms.at)
+        _draw_verified(verified, warnings, at=demands.at)
     return Exit.DONE if code is None else exit_code_of(code)
 
 
@@ -57,7 +58,7 @@ def _draw_refused(
     refused: Sequence[tuple[Listed, ExplainedError]], total: int, warnings: Sequence[str]
 ) -> None:
     screen = Screen(sys.stderr)
-    screen.say(Mark.FAILED, f"Not verified: {len(refused):,} of {total:,}. Do not use these:")
+    screen.say(Mark.ALARM, f"Not verified: {len(refused):,} of {total:,}. Do not use these:")
     screen.facts(
         (as_word(each.path), f"{refusal.reason}. {refusal.next_step} [{refusal.code}]")
         for each, refusal in refused[:MAX_SHOWN]

@@ -24,9 +24,9 @@ from quorumseal.consumer.knowledge import (
 from quorumseal.kernel.status import VerifiedStatus, check_fresh, merge_statuses
 from quorumseal.kernel.trust import Trust
 from quorumseal.proofs.strict_json.values import instant_text
+from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal, require
 from quorumseal.terminal.foreign_text import as_word
-from quorumseal.terminal.layout import Mark
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.times import distance_text, time_text
 from quorumseal.value import Value, replace

@@ -26,7 +26,7 @@ from quorumseal.value import Value
 AnyPath: TypeAlias = str | os.PathLike[str]
 
 
-class Terms(Value):
+class Demands(Value):
     """The options of ``quorumseal verify``, but for the trust file."""
 
     bundle: str | None
@@ -93,7 +93,7 @@ def verify(
     """
     if at is not None and at.utcoffset() is None:
         raise ValueError("at needs a time zone")
-    terms = Terms(
+    demands = Demands(
         bundle=None if bundle is None else os.fspath(bundle),
         status=None if status is None else os.fspath(status),
         product=product,
@@ -103,33 +103,33 @@ def verify(
         offline=offline,
         at=at or datetime.now(UTC),
     )
-    return verify_paths([os.fspath(path) for path in paths], os.fspath(trust), terms, no_progress)
+    return verify_paths([os.fspath(path) for path in paths], os.fspath(trust), demands, no_progress)
 
 
-def verify_paths(paths: Sequence[str], trust: str, terms: Terms, progress: Progress) -> Verified:
+def verify_paths(paths: Sequence[str], trust: str, demands: Demands, progress: Progress) -> Verified:
     if not paths:
         raise ExplainedError("usage.arguments", "There is nothing to verify", "Name a file or a folder.")
-    named = (path for path in (trust, terms.bundle, terms.status) if path is not None)
+    named = (path for path in (trust, demands.bundle, demands.status) if path is not None)
     beside = folder_of(paths[0])
     with _leading(name_paths(paths)):
-        known = add_status_beside(gather_knowledge(trust, terms.status, offline=terms.offline), beside)
-        return judge(hash_files(find_files(paths, excluded=named), progress), beside, known, terms)
+        known = add_status_beside(gather_knowledge(trust, demands.status, offline=demands.offline), beside)
+        return judge(hash_files(find_files(paths, excluded=named), progress), beside, known, demands)
 
 
-def judge(files: tuple[File, ...], beside: str, known: Knowledge, terms: Terms) -> Verified:
+def judge(files: tuple[File, ...], beside: str, known: Knowledge, demands: Demands) -> Verified:
     """Verify hashed files by the bundle that is named, or else by those in the folder ``beside``."""
     question = Question(
         files=files,
-        product=terms.product,
-        version=terms.version,
-        renamed=terms.renamed,
-        allow_break_glass=terms.allow_break_glass,
+        product=demands.product,
+        version=demands.version,
+        renamed=demands.renamed,
+        allow_break_glass=demands.allow_break_glass,
     )
     try:
         with explaining(organisation=known.trust.organisation):
-            bundles = find_bundles(beside, question) if terms.bundle is None else [terms.bundle]
+            bundles = find_bundles(beside, question) if demands.bundle is None else [demands.bundle]
             require(bool(bundles), "bundle.missing")
-        return _try_in_turn(bundles, question, known, terms.at)
+        return _try_in_turn(bundles, question, known, demands.at)
     except ExplainedError as refusal:
         refusal.warnings += known.warnings
         raise

@@ -9,9 +9,9 @@ from quorumseal.consumer.verification import Verified, name_paths
 from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.status import check_fresh
 from quorumseal.proofs.strict_json.values import instant_text
+from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
 from quorumseal.terminal.foreign_text import as_word
-from quorumseal.terminal.layout import Mark
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import day_text, distance_text, time_text
 

@@ -9,7 +9,7 @@ from typing import Final
 from quorumseal.cli.files import remove_file
 from quorumseal.cli.options import add_at_option, at_warnings
 from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.consumer.verification import Terms, verify_paths
+from quorumseal.consumer.verification import Demands, verify_paths
 from quorumseal.consumer.verified_screen import (
     draw_grounds,
     draw_verified,
@@ -17,7 +17,7 @@ from quorumseal.consumer.verified_screen import (
     revocations_line,
     verified_json,
 )
-from quorumseal.terminal.layout import Mark
+from quorumseal.record.marks import Mark
 from quorumseal.terminal.screen import Screen, print_json, progress_meter
 
 ABOUT: Final = """\
@@ -53,7 +53,7 @@ def run(arguments: Namespace) -> int:
         if arguments.manifest is None:
             raise ExplainedError("usage.arguments", "--junit reports on a list", "Name one with --manifest.")
         remove_file(arguments.junit)  # no green report may outlive a run that fails
-    terms = Terms(
+    demands = Demands(
         bundle=arguments.bundle,
         status=arguments.status,
         product=arguments.product,
@@ -66,13 +66,13 @@ def run(arguments: Namespace) -> int:
     if arguments.manifest is not None:
         from quorumseal.consumer.manifest_command import run_manifest
 
-        return run_manifest(arguments, terms)
+        return run_manifest(arguments, demands)
     if arguments.trust is None:
         next_step = "Get the organisation's trust.json once, from a source that you trust, and add --trust."
         raise ExplainedError("usage.arguments", "Nothing says whom you trust", next_step)
 
     try:
-        verified = verify_paths(arguments.paths, arguments.trust, terms, progress_meter("Hashing"))
+        verified = verify_paths(arguments.paths, arguments.trust, demands, progress_meter("Hashing"))
     except ExplainedError as refusal:
         refusal.warnings += at_warnings(arguments.at)
         raise
@@ -86,5 +86,5 @@ def run(arguments: Namespace) -> int:
         draw_grounds(screen, verified)
     for warning in warnings:
         screen.say(Mark.WARNING, warning)
-    screen.say(*revocations_line(verified.known, at=terms.at))
+    screen.say(*revocations_line(verified.known, at=demands.at))
     return Exit.DONE

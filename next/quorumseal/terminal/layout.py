@@ -4,27 +4,26 @@
 import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from enum import Enum, unique
 from typing import Final, TextIO
 from unicodedata import category, east_asian_width
 
+from quorumseal.record.marks import Mark
 from quorumseal.value import Value
 
 PLAIN_WIDTH: Final = 100
 _MIN_WIDTH: Final = 20
 
 
-@unique
-class Mark(Enum):
-    """A sign at the head of a line, with its colour."""
-
-    PROVED = ("✓", "32")
-    """By a signature or a digest; nothing else gets it."""
-    FAILED = ("✗", "31")
-    WARNING = ("!", "33")
-    UNKNOWN = ("?", "36")
-    """Not looked into."""
-    FACT = ("·", "2")
+_SIGNS: Final = {
+    Mark.ALARM: ("✗", "31"),
+    Mark.WARNING: ("!", "33"),
+    Mark.UNKNOWN: ("?", "36"),
+    Mark.PROVED: ("✓", "32"),
+    Mark.CLAIM: ("»", "2"),
+    Mark.FACT: ("·", "2"),
+    Mark.WAITING: ("○", "34"),
+}
+"""Each with its colour."""
 
 
 class Look(Value):
@@ -34,7 +33,7 @@ class Look(Value):
     colour: bool = False
 
     def mark(self, mark: Mark) -> str:
-        sign, colour = mark.value
+        sign, colour = _SIGNS[mark]
         return f"\x1b[{colour}m{sign}\x1b[0m" if self.colour else sign
 
 

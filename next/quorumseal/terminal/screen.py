@@ -11,8 +11,9 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final, TextIO, TypeAlias
 
+from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import visible
-from quorumseal.terminal.layout import GAP, Mark, align, look_of, wrap
+from quorumseal.terminal.layout import GAP, align, look_of, wrap
 
 Progress: TypeAlias = Callable[[int, int], None]
 """Gets the bytes that are done, and all bytes."""

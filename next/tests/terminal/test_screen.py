@@ -8,7 +8,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorumseal.terminal.layout import PLAIN_WIDTH, Look, Mark, align, columns, look_of, wrap
+from quorumseal.record.marks import Mark
+from quorumseal.terminal.layout import PLAIN_WIDTH, Look, align, columns, look_of, wrap
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import distance_text, time_text
 from tests.stage.documents import DAY, HOUR, MINUTE, START
@@ -33,7 +34,7 @@ class Terminal(io.StringIO):
 @given(TEXTS, TEXTS)
 def test_no_text_begins_a_line_moves_the_cursor_or_overflows(one: str, other: str) -> None:
     screen = Screen(out := io.StringIO())
-    screen.say(Mark.FAILED, one)
+    screen.say(Mark.ALARM, one)
     screen.add(other)
     screen.facts([(one, other), ("label", one)])
     first, *rest = lines = out.getvalue().split("\n")[:-1]

@@ -1,0 +1,2 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The stored log: its tree, its pages, and the high-water mark."""

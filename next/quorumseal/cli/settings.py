@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The one reader of settings.  Each program, and each add-on, reads its own table to the end."""
+
+import tomllib
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+from quorumseal.cli.files import read_bytes
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.refusal import FormatError
+from quorumseal.terminal.foreign_text import as_word, visible
+
+_MAX_SETTINGS_BYTES: Final = 1 << 20
+
+
+@contextmanager
+def reading_settings(file: Path, table: str | None = None) -> Iterator[Fields]:
+    """Yield the settings before the first table, or those of one table; refuse any that nobody has read."""
+    try:
+        whole = tomllib.loads(read_bytes(str(file), _MAX_SETTINGS_BYTES).decode())
+        own = {name: value for name, value in whole.items() if not isinstance(value, dict)}
+        fields = Fields(own if table is None else whole.get(table, {}))
+        yield fields
+        fields.require_all_read()
+    except (FormatError, tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
+        detail = error.facts["detail"] if isinstance(error, FormatError) else error
+        reason = f"{as_word(str(file))} has a mistake: {visible(str(detail))}"
+        raise ExplainedError("usage.settings", reason, "Correct it, and run the command again.") from None

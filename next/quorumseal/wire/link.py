@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What an agent asks of its coordinator.  Every answer is unverified."""
+
+from collections.abc import Collection, Mapping, Sequence
+from typing import Protocol
+
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.proposals import Proposal
+from quorumseal.value import Value
+
+
+class LogPage(Value):
+    """Some entries of one log."""
+
+    origin: str
+    start: int
+    """The index of the first entry, in that log."""
+    entries: tuple[bytes, ...]
+    frontier: tuple[bytes, ...] = ()
+    """Of the tree before ``start``: with it, a checkpoint that does not fit proves a fork."""
+    checkpoint: bytes = b""
+    """Signed; only the last page of a log has one."""
+    is_last: bool
+    """No page follows, of this log or of a next one."""
+
+
+class Pending(Value):
+    """What is not yet policy."""
+
+    proposals: tuple[Proposal, ...]
+    enrolments: tuple[Envelope, ...]
+    """Those whose keys no policy has listed."""
+    invited: tuple[str, ...]
+    """Who has not yet enrolled."""
+
+
+class Published(Value):
+    """What consumers need of one release."""
+
+    bundle_name: str
+    bundle: bytes
+    status: bytes
+    places: tuple[str, ...]
+    """Where the coordinator has put them."""
+
+
+class Link(Protocol):
+    """A connection to the coordinator, or files that are carried to it and from it."""
+
+    def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
+        """Return the page after what the caller has: of the first log for None, of the next after the end.
+
+        Before the founding it has no origin and no entries.  It may wait for something new.
+        """
+
+    def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
+        """Send a request, decision or declaration, with the attachments that it names."""
+
+    def cosign(self, note: bytes) -> None: ...
+
+    def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        """Return those that are there."""
+
+    def get_published(self, request: str | None) -> Published:
+        """Return the bundle of a witnessed ceremony with the status file; for None, the status file alone."""
+
+    def get_pending(self) -> Pending: ...
+
+    def put_proposal(self, proposal: Proposal) -> None: ...
+
+    def enroll(self, enrolment: Envelope) -> None: ...
+
+    def close(self) -> None: ...
