@@ -19,3 +19,8 @@ class Mark(StrEnum):
     FACT = "fact"
     WAITING = "waiting"
     """No finding has it."""
+
+    @property
+    def rank(self) -> int:
+        """Sorts the worst first."""
+        return list(Mark).index(self)

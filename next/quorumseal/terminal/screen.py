@@ -13,11 +13,13 @@ from typing import Final, TextIO, TypeAlias
 
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import visible
-from quorumseal.terminal.layout import GAP, align, look_of, wrap
+from quorumseal.terminal.layout import GAP, align, columns, look_of, wrap
 
 Progress: TypeAlias = Callable[[int, int], None]
-"""Gets the bytes that are done, and all bytes."""
+"""Gets how much is done, and how much there is."""
 
+MAX_QUOTED_LINES: Final = 12
+_FENCE: Final = "│ "
 _SECONDS_BETWEEN_DRAWINGS: Final = 0.2
 
 
@@ -32,9 +34,39 @@ class Screen:
         first, *rest = wrap(_printable(text), self._width - len(indent))
         self._write([f"{indent}{self._look.mark(mark)} {first}", *(indent + GAP + line for line in rest)])
 
-    def add(self, text: str) -> None:
+    def add(self, text: str, *, indent: str = "") -> None:
         """Write under the words of the line above."""
-        self._write(GAP + line for line in wrap(_printable(text), self._width))
+        self._write(indent + GAP + line for line in wrap(_printable(text), self._width - len(indent)))
+
+    def line(self, text: str = "") -> None:
+        """Write a heading, or an empty line."""
+        self._write(wrap(_printable(text), self._look.width))
+
+    def item(self, label: str, text: str, *, mark: Mark | None = None, indent: str = GAP) -> None:
+        """Write a line of a table whose labels the caller has padded."""
+        lead = indent if mark is None else f"{indent}{self._look.mark(mark)} "
+        taken = len(indent) + (0 if mark is None else len(GAP)) + columns(label) + len(GAP)
+        first, *rest = wrap(_printable(text), max(self._look.width - taken, self._width // 3))
+        self._write([f"{lead}{_printable(label)}{GAP}{first}", *(" " * taken + line for line in rest)])
+
+    def quote(
+        self, text: str, *, indent: str = GAP, mark: Mark | None = None, max_lines: int = MAX_QUOTED_LINES
+    ) -> None:
+        """Write somebody else's text.  Each line has a fence, which the text itself cannot contain."""
+        lead = indent if mark is None else indent + GAP
+        width = max(self._look.width - len(lead) - len(_FENCE), self._width // 3)
+        paragraphs = text[: max_lines * width].strip("\n").split("\n")
+        lines = [line for each in paragraphs for line in wrap(visible(each, limit=len(each)), width)]
+        if len(lines) > max_lines or len(text) > max_lines * width:
+            lines[max_lines:] = ["⟨… more⟩"]
+        first = indent if mark is None else f"{indent}{self._look.mark(mark)} "
+        self._write((lead if number else first) + _FENCE + line for number, line in enumerate(lines))
+
+    def command(self, label: str, command: str) -> None:
+        """Write what to type next.  It is never wrapped, so that it can be pasted."""
+        label, command = _printable(label), _printable(command)
+        fits = columns(label + GAP + command) <= self._look.width
+        self._write([label + GAP + command] if fits else [*wrap(label, self._look.width), GAP + command])
 
     def facts(self, pairs: Iterable[tuple[str, str]]) -> None:
         printable = [(_printable(label), _printable(text)) for label, text in pairs]
@@ -56,7 +88,16 @@ def no_progress(_done: int, _total: int) -> None:
 
 
 def progress_meter(doing: str) -> Progress:
-    """Return a function that shows progress at the terminal, and wipes it away when all is done."""
+    """Return a function that shows bytes at the terminal, and wipes them away when all is done."""
+    return _meter(lambda done, total: f"{doing}: {done / 1e9:.1f} of {total / 1e9:.1f} GB")
+
+
+def count_meter(doing: str) -> Progress:
+    """Return the same for things that are counted, such as entries."""
+    return _meter(lambda done, total: f"{doing}: {done:,} of {total:,}")
+
+
+def _meter(word: Callable[[int, int], str]) -> Progress:
     if not sys.stderr.isatty() or os.environ.get("TERM") == "dumb":
         return no_progress
     last, is_drawn = time.monotonic(), False
@@ -66,7 +107,7 @@ def progress_meter(doing: str) -> Progress:
         now = time.monotonic()
         if done < total and now - last < _SECONDS_BETWEEN_DRAWINGS:
             return
-        text = f"{doing}: {done / 1e9:.1f} of {total / 1e9:.1f} GB" if done < total else ""
+        text = word(done, total) if done < total else ""
         if text or is_drawn:
             last, is_drawn = now, bool(text)  # first, or an interrupt could leave the text standing
             sys.stderr.write(f"\r\x1b[K{text}")

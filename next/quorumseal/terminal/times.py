@@ -4,6 +4,8 @@
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
+from quorumseal.terminal.words import count_text
+
 _UNITS: Final = (("day", timedelta(days=1)), ("hour", timedelta(hours=1)), ("minute", timedelta(minutes=1)))
 
 
@@ -22,6 +24,14 @@ def distance_text(then: datetime, *, at: datetime) -> str:
     """Return ``12 minutes ago``, ``in 3 days`` or ``just now``, rounded down."""
     for unit, length in _UNITS:
         if count := abs(then - at) // length:
-            amount = f"{count:,} {unit}" if count == 1 else f"{count:,} {unit}s"
+            amount = count_text(count, unit)
             return f"in {amount}" if then > at else f"{amount} ago"
     return "just now"
+
+
+def duration_text(duration: timedelta) -> str:
+    """Return ``3 days`` or ``90 minutes``: exactly, in the largest unit that fits."""
+    for unit, length in _UNITS:
+        if duration and not duration % length:
+            return count_text(duration // length, unit)
+    return count_text(int(duration.total_seconds()), "second")
