@@ -3,10 +3,14 @@
 
 import os
 import signal
-from collections.abc import Callable
+import uuid
+from collections.abc import Callable, Iterator
+from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
+
+from tests.stage.team import Team, gather
 
 DEEP = bool(os.environ.get("QUORUMSEAL_DEEP"))
 
@@ -30,6 +34,37 @@ def count() -> Callable[..., int]:
         return deep if DEEP else bounded
 
     return choose
+
+
+@pytest.fixture
+def postgresql_url() -> Iterator[str]:
+    """An empty database on the server that ``QUORUMSEAL_TEST_POSTGRESQL`` names."""
+    server = os.environ.get("QUORUMSEAL_TEST_POSTGRESQL")
+    if server is None:
+        pytest.skip("PostgreSQL, for want of a server in QUORUMSEAL_TEST_POSTGRESQL")
+    import psycopg
+
+    name = f"quorumseal_{uuid.uuid4().hex}"
+    with psycopg.connect(server, autocommit=True) as admin:
+        admin.execute(f"CREATE DATABASE {name}")
+        yield f"{server.rpartition('/')[0]}/{name}"
+        admin.execute(f"DROP DATABASE {name} WITH (FORCE)")
+
+
+@pytest.fixture(params=["sqlite", pytest.param("postgresql", marks=pytest.mark.slow)])
+def database_url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
+    """An empty database of each sort."""
+    if request.param == "sqlite":
+        return f"sqlite:///{tmp_path / 'coordinator.sqlite'}"
+    return str(request.getfixturevalue("postgresql_url"))
+
+
+@pytest.fixture
+def team(tmp_path: Path) -> Iterator[Team]:
+    """Machines on which real commands run; ``team.found()`` makes them an organisation."""
+    (tmp_path / "team").mkdir()
+    with gather(tmp_path / "team") as gathered:
+        yield gathered
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

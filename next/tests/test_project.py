@@ -15,6 +15,7 @@ from urllib.parse import unquote
 import pytest
 
 ROOT = Path(__file__).resolve().parents[1]
+PACKAGES = ("quorumseal", "coordinator", "signer_agent", "quorumseal_addons")
 LICENCE = "SPDX-License-Identifier: Apache-2.0"
 FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 
@@ -57,7 +58,9 @@ def test_every_package_that_is_imported_is_installed_or_lies_in_this_project() -
 
 
 def test_every_loaded_module_of_ours_lies_in_this_project() -> None:
-    loaded = [module for name, module in sys.modules.items() if re.match(r"(quorumseal|tests)(\.|$)", name)]
+    loaded = [
+        module for name, module in sys.modules.items() if name.partition(".")[0] in (*PACKAGES, "tests")
+    ]
     places = [Path(place).resolve() for module in loaded if (place := getattr(module, "__file__", None))]
     assert places
     assert [place for place in places if not place.is_relative_to(ROOT)] == []
@@ -113,11 +116,11 @@ def test_every_relative_link_leads_to_a_file_and_heading_of_this_project() -> No
 
 
 @pytest.mark.slow
-def test_the_wheel_holds_all_of_our_package_and_nothing_else(tmp_path: Path) -> None:
+def test_the_wheel_holds_all_of_our_packages_and_nothing_else(tmp_path: Path) -> None:
     build = [sys.executable, "-m", "hatchling", "build", "--target", "wheel", "--directory", str(tmp_path)]
     subprocess.run(build, cwd=ROOT, check=True, capture_output=True)
     (built,) = tmp_path.glob("quorumseal-*.whl")
     with zipfile.ZipFile(built) as wheel:
         packed = {name for name in wheel.namelist() if not re.match(r"quorumseal-[^/]*\.dist-info/", name)}
-    package = [path for path in files() if path.is_relative_to(ROOT / "quorumseal")]
+    package = [path for path in files() if path.relative_to(ROOT).parts[0] in PACKAGES]
     assert packed == {path.relative_to(ROOT).as_posix() for path in package}

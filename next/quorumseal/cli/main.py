@@ -8,10 +8,11 @@ from argparse import ArgumentParser, Namespace, RawDescriptionHelpFormatter
 from collections.abc import Sequence
 from functools import partial
 from importlib import import_module
+from types import ModuleType
 from typing import Final, NoReturn
 
 from quorumseal.cli.refusals import Exit, ExplainedError, draw_refusal, exit_code_of
-from quorumseal.cli.table import COMMANDS
+from quorumseal.cli.table import COMMANDS, GROUPS
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
 from quorumseal.terminal.foreign_text import as_word, visible
@@ -19,6 +20,7 @@ from quorumseal.terminal.layout import align
 from quorumseal.terminal.screen import Screen, print_json
 
 _HELP_WIDTH: Final = 79
+_OPTIONAL_PACKAGES: Final = ("Crypto", "google", "grpc", "prometheus_client", "sqlalchemy")
 
 
 def entry() -> NoReturn:
@@ -68,7 +70,7 @@ def _explain(refusal: Refusal) -> ExplainedError:
 
 
 def _run(name: str, words: list[str]) -> int:
-    command = import_module(COMMANDS[name].module)
+    command = _load(name)
     parser = _Parser(f"quorumseal {name}", command.ABOUT)
     command.add_arguments(parser)
     parser.add_argument("--json", action="store_true", help="write the answer as JSON")
@@ -80,22 +82,47 @@ def _run(name: str, words: list[str]) -> int:
     return code
 
 
+def _load(name: str) -> ModuleType:
+    try:
+        return import_module(COMMANDS[name].module)
+    except ModuleNotFoundError as error:
+        if (error.name or "").partition(".")[0] not in _OPTIONAL_PACKAGES:
+            raise
+        extra = "coordinator" if COMMANDS[name].module.startswith("coordinator.") else "agent"
+        reason = f"quorumseal {name} needs more than is installed"
+        raise ExplainedError("usage.install", reason, f"Install it again, as quorumseal[{extra}].") from None
+
+
 def _answer_without_command(words: list[str]) -> int:
     if words == ["--version"]:
         from importlib.metadata import version
 
         sys.stdout.write(f"quorumseal {version('quorumseal')}\n")
         return Exit.DONE
-    if words in ([], ["-h"], ["--help"], ["help"]):
-        listed = align([(f"  {name}", each.help) for name, each in COMMANDS.items()], _HELP_WIDTH)
-        about = "Quorumseal: a quorum of people approves each release; its users verify that."
-        sys.stdout.write("\n".join([about, "", *listed, "", "For details: quorumseal COMMAND --help", ""]))
-        return Exit.DONE if words else Exit.USAGE
+    group, rest = (words[:1], words[1:]) if words and words[0] in GROUPS else ([], words)
+    if rest in ([], ["-h"], ["--help"], ["help"]):
+        sys.stdout.write(_list_commands(group))
+        return Exit.DONE if rest else Exit.USAGE
     from difflib import get_close_matches
 
-    close = get_close_matches(words[0], COMMANDS, n=1, cutoff=0.5)
+    typed = [*group, rest[0]]
+    close = get_close_matches(" ".join(typed), COMMANDS, n=1, cutoff=0.5)
     next_step = f"Did you mean quorumseal {close[0]}?" if close else "quorumseal --help lists them."
-    raise ExplainedError("usage.arguments", f"There is no command {as_word(words[0])}", next_step)
+    raise ExplainedError("usage.arguments", f"There is no command {' '.join(map(as_word, typed))}", next_step)
+
+
+def _list_commands(group: list[str]) -> str:
+    """Return the help that lists the words which may follow a group's, or follow none."""
+    following: dict[str, str] = {}
+    for name, command in COMMANDS.items():
+        words = name.split()
+        if words[: len(group)] == group:
+            word, *more = words[len(group) :]
+            following[f"  {word}"] = GROUPS[word] if more else command.help
+    program = " ".join(["quorumseal", *group])
+    about = "Quorumseal: a quorum of people approves each release; its users verify that."
+    lines = [about, "", f"usage: {program} COMMAND", "", *align(list(following.items()), _HELP_WIDTH)]
+    return "\n".join([*lines, "", f"For details: {program} COMMAND --help", ""])
 
 
 class _Parser(ArgumentParser):

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""All commands.  Modules are named as strings, so that a command loads only itself."""
+"""All commands and add-ons.  Modules are named as strings, so that a command loads only itself."""
 
 from typing import Final
 
@@ -86,3 +86,10 @@ GROUPS: Final = {
     "audit": "inspect the log",
 }
 """The first words of commands that have two."""
+
+# The other seams of add-ons; ``quorumseal.seams`` says what each module must have.
+INSPECTORS: Final[tuple[str, ...]] = ()
+ATTESTERS: Final[tuple[str, ...]] = ()
+OUTLETS: Final[tuple[str, ...]] = ()
+AGENT_SERVICES: Final[tuple[str, ...]] = ()
+COORDINATOR_SERVICES: Final[tuple[str, ...]] = ()

@@ -95,6 +95,8 @@ EXPLANATIONS: Final = (
      "Ask {organisation} for the bundle of its ratification, or for another version."),
     ("release.lapsed", "it was a break-glass release, by people who could no longer make one",
      "Ask {organisation} for the bundle of its ratification, or for another version."),
+    ("release.drill", "it is a drill, in which one person has all the keys",
+     "To try things out, add --allow-drill."),
     ("release.provisional", "it is a break-glass release by fewer people, and counts only until {until}",
      "Wait until {organisation} ratifies it. If you cannot wait, add --allow-break-glass."),
 )

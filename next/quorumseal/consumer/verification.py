@@ -35,6 +35,7 @@ class Demands(Value):
     version: str | None
     renamed: bool
     allow_break_glass: bool
+    allow_drill: bool
     offline: bool
     at: datetime
 
@@ -71,8 +72,14 @@ class Verified(Value):
         return self.release.commit.ceremony.until
 
     @property
+    def is_drill(self) -> bool:
+        """Whether its policy says that one person has all the keys.  Format 1 knows no drills."""
+        return (self.release.commit.ceremony.policy.notes or {}).get("drill") is True
+
+    @property
     def warnings(self) -> tuple[str, ...]:
-        return self.known.warnings
+        drill = ("This is a drill: one person has all its keys.",) if self.is_drill else ()
+        return (*drill, *self.known.warnings)
 
 
 def verify(
@@ -84,6 +91,7 @@ def verify(
     version: str | None = None,
     renamed: bool = False,
     allow_break_glass: bool = False,
+    allow_drill: bool = False,
     offline: bool = False,
     at: datetime | None = None,
 ) -> Verified:
@@ -100,6 +108,7 @@ def verify(
         version=version,
         renamed=renamed,
         allow_break_glass=allow_break_glass,
+        allow_drill=allow_drill,
         offline=offline,
         at=at or datetime.now(UTC),
     )
@@ -129,7 +138,9 @@ def judge(files: tuple[File, ...], beside: str, known: Knowledge, demands: Deman
         with explaining(organisation=known.trust.organisation):
             bundles = find_bundles(beside, question) if demands.bundle is None else [demands.bundle]
             require(bool(bundles), "bundle.missing")
-        return _try_in_turn(bundles, question, known, demands.at)
+            verified = _try_in_turn(bundles, question, known, demands.at)
+            require(demands.allow_drill or not verified.is_drill, "release.drill")
+        return verified
     except ExplainedError as refusal:
         refusal.warnings += known.warnings
         raise

@@ -41,6 +41,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("--version", help="refuse any other version, such as an older one")
     add("--renamed", action="store_true", help="accept files and bundles that you renamed")
     add("--allow-break-glass", action="store_true", help="accept an emergency release by fewer people")
+    add("--allow-drill", action="store_true", help="accept what quorumseal try has released")
     add("--offline", action="store_true", help="do not fetch the trust file's status_url")
     add_at_option(parser)
     add("--manifest", metavar="FILE", help="verify all files in this list, in place of paths")
@@ -60,6 +61,7 @@ def run(arguments: Namespace) -> int:
         version=arguments.version,
         renamed=arguments.renamed,
         allow_break_glass=arguments.allow_break_glass,
+        allow_drill=arguments.allow_drill,
         offline=arguments.offline,
         at=arguments.at or datetime.now(UTC),
     )

@@ -29,11 +29,12 @@ def start(
 @for_each_row(
     "line, exit_code, says",
     [
-        ("", 2, "trust update"),
-        ("--help", 0, "trust update"),
+        ("", 2, "keep a trust file up to date"),
+        ("--help", 0, "keep a trust file up to date"),
         ("--version", 0, "quorumseal 0."),
         ("verfy", 2, "Did you mean quorumseal verify?"),
-        ("trust", 2, "Did you mean quorumseal trust update?"),
+        ("trust", 2, "usage: quorumseal trust COMMAND"),
+        ("trust updte", 2, "Did you mean quorumseal trust update?"),
         ("\x1b[2J", 2, r"no command $'\x1b[2J'"),
         ("verify --help", 0, "7 cannot tell now"),
         ("verify x", 2, "add --trust"),
