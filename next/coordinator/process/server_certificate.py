@@ -1,0 +1,126 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The server's certificate: its own where no authority issues one, and one that is renewed while it runs.
+
+Invitations name a self-signed one, so it never has to be renewed.
+"""
+
+import logging
+import os
+import ssl
+import threading
+from collections.abc import Iterable
+from datetime import UTC, datetime
+from ipaddress import ip_address
+from pathlib import Path
+from typing import Final
+
+from cryptography import x509
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.hashes import SHA256
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
+from quorumseal.cli.files import read_bytes
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.refusal import FormatError, Refusal
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.value import Value, field
+
+_VALID_FROM: Final = datetime(2000, 1, 1, tzinfo=UTC)
+_VALID_UNTIL: Final = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
+_MAX_PEM_BYTES: Final = 1 << 20
+_log = logging.getLogger(__name__)
+
+
+class ServerTls(Value):
+    """A certificate with its chain, and its key unencrypted as TLS wants it, in PEM."""
+
+    certificate: bytes
+    key: bytes = field(repr=False)
+
+    @property
+    def expires(self) -> datetime:
+        return min(each.not_valid_after_utc for each in x509.load_pem_x509_certificates(self.certificate))
+
+    @property
+    def is_self_signed(self) -> bool:
+        own = x509.load_pem_x509_certificate(self.certificate)
+        return own.issuer == own.subject
+
+
+def make_self_signed(hosts: Iterable[str]) -> ServerTls:
+    key = ec.generate_private_key(ec.SECP256R1())
+    # Of two certificates with one subject, TLS libraries believe only the first that they were given.
+    subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"Quorumseal {os.urandom(4).hex()}")])
+    certificate = (
+        x509.CertificateBuilder()
+        .subject_name(subject)
+        .issuer_name(subject)
+        .public_key(key.public_key())
+        .serial_number(x509.random_serial_number())
+        .not_valid_before(_VALID_FROM)
+        .not_valid_after(_VALID_UNTIL)
+        .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
+        .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
+        .add_extension(x509.SubjectAlternativeName(map(_host_name, hosts)), critical=False)
+        .sign(key, SHA256())
+    )
+    return ServerTls(
+        certificate=certificate.public_bytes(Encoding.PEM),
+        key=key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()),
+    )
+
+
+def read_tls(certificate: Path, key: Path) -> ServerTls:
+    try:
+        read = ServerTls(
+            certificate=read_bytes(str(certificate), _MAX_PEM_BYTES), key=read_bytes(str(key), _MAX_PEM_BYTES)
+        )
+        x509.load_pem_x509_certificates(read.certificate)
+        ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER).load_cert_chain(certificate, key, password=lambda: b"")
+    except (OSError, ValueError, FormatError):
+        both = f"{as_word(str(certificate))} and {as_word(str(key))}"
+        reason = f"{both} are not a certificate and its unencrypted key"
+        raise ExplainedError(
+            "usage.settings", reason, "Put both back from the same copy, or have a new pair issued."
+        ) from None
+    return read
+
+
+class RenewedTls:
+    """The newest pair of files that fit together."""
+
+    def __init__(self, certificate: Path, key: Path) -> None:
+        self._files = certificate, key
+        self._turn = threading.Lock()
+        self._stamps = [*map(_stamp, self._files)]
+        self.current = read_tls(certificate, key)
+
+    def find_renewed(self) -> ServerTls | None:
+        """Return a new pair, if there is one.  Each handshake asks, from any thread."""
+        with self._turn:
+            if (stamps := [*map(_stamp, self._files)]) == self._stamps:
+                return None
+            self._stamps = stamps
+            try:
+                self.current = read_tls(*self._files)
+            except Refusal as refusal:
+                _log.warning("The former certificate stays in use: %s", refusal)
+                return None
+            _log.info("The certificate was read again")
+            return self.current
+
+
+def _stamp(file: Path) -> tuple[int, int, int] | None:
+    try:
+        found = file.stat()
+    except OSError:  # it is missing for a moment while it is replaced
+        return None
+    return found.st_mtime_ns, found.st_size, found.st_ino
+
+
+def _host_name(name: str) -> x509.GeneralName:
+    try:
+        return x509.IPAddress(ip_address(name))
+    except ValueError:
+        return x509.DNSName(name)
