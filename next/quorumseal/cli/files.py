@@ -6,7 +6,7 @@ import stat
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from io import FileIO
-from typing import Final
+from typing import BinaryIO, Final
 
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.refusal import FormatError
@@ -70,6 +70,28 @@ def replace_file(path: str, data: bytes) -> None:
                 file.flush()
                 os.fsync(file.fileno())
             os.replace(draft, path)
+    finally:
+        with suppress(OSError):
+            os.remove(draft)
+
+
+@contextmanager
+def creating_file(path: str, *, replace: bool) -> Iterator[BinaryIO]:
+    """Write a file that only its owner can read.  It appears whole or not at all, and outlasts a crash."""
+    draft = f"{path}.{os.urandom(8).hex()}.draft"
+    try:
+        with _writing(path):
+            with open(draft, "xb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+                yield file
+                file.flush()
+                os.fsync(file.fileno())
+            (os.replace if replace else os.link)(draft, path)
+        with suppress(OSError):  # not every file system can
+            folder = os.open(os.path.dirname(path) or ".", os.O_RDONLY)
+            try:
+                os.fsync(folder)
+            finally:
+                os.close(folder)
     finally:
         with suppress(OSError):
             os.remove(draft)

@@ -1,2 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where private keys are: in files, in an ssh-agent, on security keys and tokens."""
+"""Where private keys are.  ``sources`` opens one by its name, and is all that others need.
+
+``key_files`` reads files of ours and of OpenSSH.  Security keys and PKCS#11 tokens are reached through
+``ssh_agent``, so no driver is ever loaded into a process that signs.
+"""

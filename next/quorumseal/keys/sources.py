@@ -1,26 +1,108 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A key source is the text by which settings and options name a private key."""
+"""A key source is the text by which settings and options name a private key.
 
+It is the path of a key file, or ``ssh-agent:`` and a fingerprint as ``ssh-add -l`` shows it.
+"""
+
+import os
 from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from typing import Final
 
-from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
+from quorumseal.cli.dialogue import read_passphrase
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.keys.key_files import read_key_file, read_secret, write_key_file
+from quorumseal.keys.ssh_agent import SshAgentKey, list_agent_keys
+from quorumseal.proofs.signatures.ed25519 import SECRET_BYTES
+from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PrivateKey, PublicKey
+from quorumseal.terminal.foreign_text import as_word
+
+SSH_AGENT: Final = "ssh-agent:"
+_USUAL_FILES: Final = ("id_ed25519_sk", "id_ecdsa_sk", "id_ed25519", "id_ecdsa")
+_MAX_PASSPHRASE_TRIES: Final = 3
+
+
+def resolve_source(text: str, folder: Path) -> str:
+    """Return a source as it was typed in a folder, in a form that works from anywhere."""
+    if text.startswith((SSH_AGENT, "SHA256:")):
+        return SSH_AGENT + text.removeprefix(SSH_AGENT)
+    return str(folder.absolute() / os.path.expanduser(text.removesuffix(".pub")))
 
 
 def open_key(source: str, passphrase: Callable[[], bytes]) -> PrivateKey:
-    """Open a file of ours or of OpenSSH, ``ssh-agent:…`` or ``pkcs11:…``; ask only if that is needed."""
-    raise NotImplementedError
+    """Open a key; ask only if that is needed.  The ssh-agent signs for a file of OpenSSH that it has."""
+    if source.startswith(SSH_AGENT):
+        return _require_in_agent(source.removeprefix(SSH_AGENT), "ssh-add (for a token: ssh-add -s LIBRARY)")
+    file = read_key_file(source)
+    if not file.public.is_plain:
+        return _require_in_agent(file.public.fingerprint, f"ssh-add {as_word(source)}")
+    held = _find_in_agent(file.public.fingerprint) if file.is_of_openssh and file.is_encrypted else None
+    return held or file.open(passphrase)
+
+
+def unlock_key(source: str, passphrase_file: Path | None) -> PrivateKey:
+    """Open a key with the passphrase in a file, or else with one that its owner types."""
+    if passphrase_file is not None:
+        return open_key(source, lambda: read_secret(str(passphrase_file)).split(b"\n")[0].removesuffix(b"\r"))
+    prompt = f"Passphrase of {as_word(source)}: "
+    for _ in range(_MAX_PASSPHRASE_TRIES - 1):
+        try:
+            return open_key(source, partial(read_passphrase, None, prompt))
+        except ExplainedError as refusal:
+            if refusal.code != "key.passphrase":
+                raise
+        prompt = "That does not open it. Passphrase: "
+    return open_key(source, partial(read_passphrase, None, prompt))
+
+
+def open_plain_key(path: Path) -> PrivateKey:
+    """Open a file for which nobody is ever asked, such as an agent key."""
+
+    def refuse() -> bytes:
+        reason = f"{as_word(str(path))} has a passphrase, but must work while nobody is there"
+        raise ExplainedError("key.unusable", reason, "Name a key without one in the settings.")
+
+    return read_key_file(str(path)).open(refuse)
 
 
 def read_public_key(source: str) -> PublicKey:
     """Return its public half, without a passphrase or a touch."""
-    raise NotImplementedError
+    return open_key(source, bytes).public if source.startswith(SSH_AGENT) else read_key_file(source).public
 
 
 def create_key_file(path: str, passphrase: bytes | None) -> PrivateKey:
     """Make an Ed25519 key in a new file that only its owner can read."""
-    raise NotImplementedError
+    key = Ed25519PrivateKey(os.urandom(SECRET_BYTES))
+    write_key_file(path, key, passphrase)
+    return key
 
 
 def find_own_keys() -> list[str]:
-    """Return the sources of the SSH keys that this person has already."""
-    raise NotImplementedError
+    """Return the sources of the SSH keys that this person has already.
+
+    A key that has a file is named by it, so that it still signs on a day without the ssh-agent.
+    """
+    in_agent = [key.public for key in list_agent_keys()]
+    sources: dict[PublicKey, str] = {}
+    for name in _USUAL_FILES:
+        with suppress(ExplainedError):
+            file = read_key_file(resolve_source(f"~/.ssh/{name}", Path()))
+            if file.public.is_plain or file.public in in_agent:
+                sources.setdefault(file.public, file.path)
+    for public in in_agent:
+        sources.setdefault(public, SSH_AGENT + public.fingerprint)
+    return list(sources.values())
+
+
+def _find_in_agent(fingerprint: str) -> SshAgentKey | None:
+    return next((key for key in list_agent_keys() if key.public.fingerprint == fingerprint), None)
+
+
+def _require_in_agent(fingerprint: str, how_to_add: str) -> SshAgentKey:
+    if key := _find_in_agent(fingerprint):
+        return key
+    start = "" if os.environ.get("SSH_AUTH_SOCK") else 'eval "$(ssh-agent)" && '
+    reason = f"No ssh-agent here has the key {as_word(fingerprint)}"
+    raise ExplainedError("key.ssh_agent", reason, f"Add it, and try again: {start}{how_to_add}")

@@ -4,14 +4,32 @@
 It has one item on each line, so a log of any length is read in little memory.  It imports no gRPC.
 """
 
-from collections.abc import Iterable, Iterator
-from typing import TypeAlias
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from io import BufferedReader
+from typing import Final, TypeAlias, assert_never
 
+from quorumseal.cli.files import creating_file, open_plain_file
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.proofs.log.merkle import HASH_SIZE, Frontier
+from quorumseal.proofs.log.note import Checkpoint, open_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.encodings import decode_base64, encode_base64
+from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.proofs.strict_json.document import JsonValue, canonical_json, read_json
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.refusal import FormatError, ProofError, Refusal
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
+from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import Value
 from quorumseal.wire.link import LogPage
+
+FIRST_LINE: Final = b'{"_type":"https://quorumseal.dev/parcel/v1"}\n'
+_LAST_LINE: Final = b'{"item":"end"}\n'
+_MAX_LINE_BYTES: Final = 32 << 20
+MAX_FORK_LEAVES: Final = 500_000
+"""So many fit on a line."""
 
 
 class SignedItem(Value):
@@ -41,10 +59,117 @@ class ForkProof(Value):
 Item: TypeAlias = LogPage | Attachment | Proposal | SignedItem | Cosigned | ForkProof
 
 
+def check_fork_proof(
+    proof: ForkProof, origin: str, keys: Sequence[PublicKey]
+) -> tuple[Checkpoint, Checkpoint]:
+    """Return the smaller and the larger checkpoint, if keys of this log signed both and no log has both."""
+    smaller, larger = (open_checkpoint(note, origin, keys) for note in (proof.smaller, proof.larger))
+    with suppress(ValueError):
+        past = Frontier(smaller.size, proof.frontier)
+        whole, _ = past.extend(proof.leaves)
+        if (whole.size, whole.root()) == (larger.size, larger.root) and past.root() != smaller.root:
+            return smaller, larger
+    raise ProofError("nothing proves that these checkpoints contradict each other")
+
+
 def write_parcel(path: str, items: Iterable[Item]) -> None:
-    raise NotImplementedError
+    """Write the whole file, or leave the one that was there."""
+    with creating_file(path, replace=True) as file:
+        file.write(FIRST_LINE)
+        for item in items:
+            file.write(canonical_json(_write_item(item)) + b"\n")
+        file.write(_LAST_LINE)
+
+
+def is_parcel(path: str) -> bool:
+    with open_plain_file(path) as file:
+        return file.read(len(FIRST_LINE)) == FIRST_LINE
 
 
 def read_parcel(path: str) -> Iterator[Item]:
     """Yield the items, unverified; refuse a file that is cut short."""
-    raise NotImplementedError
+    with open_plain_file(path) as raw, BufferedReader(raw) as file:
+        if file.readline(len(FIRST_LINE)) != FIRST_LINE:
+            reason = f"{as_word(path)} was not written by fetch --log or --out of this version"
+            raise ExplainedError("parcel.unknown", reason, "Check the name of the file.")
+        while (line := file.readline(_MAX_LINE_BYTES)) != _LAST_LINE:
+            try:
+                fields = Fields(read_json(line, max_bytes=_MAX_LINE_BYTES - 1))
+                item = _read_item(fields)
+                fields.require_all_read()
+            except (Refusal, ValueError):
+                raise _damaged(path) from None
+            yield item
+        if file.read(1):
+            raise _damaged(path)
+
+
+def _damaged(path: str) -> ExplainedError:
+    reason = f"{as_word(path)} is damaged or cut short"
+    return ExplainedError("parcel.damaged", reason, "Copy it again from where it was made.")
+
+
+def _write_item(item: Item) -> dict[str, JsonValue]:
+    match item:
+        case LogPage():
+            return {
+                "item": "page",
+                "origin": item.origin,
+                "start": item.start,
+                "entries": [encode_base64(entry) for entry in item.entries],
+                "frontier": encode_base64(b"".join(item.frontier)),
+                "checkpoint": encode_base64(item.checkpoint),
+                "is_last": item.is_last,
+            }
+        case Attachment():
+            return {"item": "attachment", "data": encode_base64(item.data)}
+        case Proposal():
+            return {"item": "proposal", **item.to_json()}
+        case SignedItem():
+            return {"item": "enrolment" if item.is_enrolment else "statement", **item.envelope.to_json()}
+        case Cosigned():
+            return {"item": "cosignature", "note": encode_base64(item.note)}
+        case ForkProof():
+            return {
+                "item": "fork",
+                "smaller": encode_base64(item.smaller),
+                "larger": encode_base64(item.larger),
+                "frontier": encode_base64(b"".join(item.frontier)),
+                "leaves": encode_base64(b"".join(item.leaves)),
+            }
+        case _:
+            assert_never(item)
+
+
+def _read_item(fields: Fields) -> Item:
+    match kind := fields.text("item"):
+        case "page":
+            return LogPage(
+                origin=fields.text("origin"),
+                start=fields.integer("start"),
+                entries=tuple(map(decode_base64, fields.texts("entries"))),
+                frontier=_read_hashes(fields, "frontier"),
+                checkpoint=decode_base64(fields.text("checkpoint")),
+                is_last=fields.flag("is_last"),
+            )
+        case "attachment":
+            return Attachment(data=decode_base64(fields.text("data")))
+        case "proposal":
+            return Proposal.read(fields)
+        case "statement" | "enrolment":
+            return SignedItem(envelope=Envelope.read(fields), is_enrolment=kind == "enrolment")
+        case "cosignature":
+            return Cosigned(note=decode_base64(fields.text("note")))
+        case "fork":
+            return ForkProof(
+                smaller=decode_base64(fields.text("smaller")),
+                larger=decode_base64(fields.text("larger")),
+                frontier=_read_hashes(fields, "frontier"),
+                leaves=_read_hashes(fields, "leaves"),
+            )
+    raise FormatError("this kind of item is unknown")
+
+
+def _read_hashes(fields: Fields, name: str) -> tuple[bytes, ...]:
+    data = decode_base64(fields.text(name))
+    return tuple(data[start : start + HASH_SIZE] for start in range(0, len(data), HASH_SIZE))

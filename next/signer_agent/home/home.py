@@ -1,9 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """An agent's folder: ``--home``, ``$QUORUMSEAL_HOME`` or ``~/.quorumseal``."""
 
+import json
+import os
+import re
 from pathlib import Path
 
-from quorumseal.kernel.trust import Trust
+from quorumseal.cli.files import creating_file, read_bytes, replace_file
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.cli.settings import reading_settings
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.trust import Trust, read_trust
+from quorumseal.keys.sources import resolve_source
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.values import check_name
+from quorumseal.refusal import Refusal
+from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import Value
 
 
@@ -31,27 +43,99 @@ class AgentSettings(Value):
 class Home:
     """The files of one agent."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
+    def __init__(self, folder: Path, *, option: str = "") -> None:
+        self.folder = folder.absolute()
+        self.option = option
+        """What a printed command must end in to mean this home: nothing, or `` --home DIR``."""
+        self.settings_file = self.folder / "agent.toml"
+        self.trust_file = self.folder / "trust.json"
+        self.replica_file = self.folder / "replica.sqlite"
+        self.cosigned_file = self.folder / "cosigned"
+        """The checkpoint that its witness cosigned last.  It outlasts a replica that is lost or restored."""
 
     @classmethod
     def find(cls, option: str | None) -> "Home":
-        raise NotImplementedError
+        named = option or os.environ.get("QUORUMSEAL_HOME") or "~/.quorumseal"
+        folder = Path(os.path.expanduser(named))
+        return cls(folder, option=f" --home {as_word(str(folder))}" if option else "")
+
+    def command(self, words: str) -> str:
+        """Return a command for this home, to be pasted."""
+        return f"quorumseal {words}{self.option}"
 
     @property
     def has_joined(self) -> bool:
-        raise NotImplementedError
+        """Whether ``join`` has written settings here; it has ended once there is a trust file, too."""
+        if os.path.exists(self.folder / "state" / "journal.sqlite"):
+            reason = f"{as_word(str(self.folder))} is a home of format 0, which this version cannot use"
+            raise ExplainedError("home.format", reason, "Join in another folder: quorumseal join --home DIR")
+        return os.path.exists(self.settings_file)
+
+    def make_folder(self) -> None:
+        try:
+            self.folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+        except OSError as error:
+            reason = f"{as_word(str(self.folder))} cannot be made: {error.strerror}"
+            raise ExplainedError("usage.home", reason, "Name another folder with --home.") from None
 
     def read_settings(self) -> AgentSettings:
-        raise NotImplementedError
+        if not self.has_joined:
+            reason = f"Nobody has joined in {as_word(str(self.folder))}"
+            next_step = f"Name your home with --home, or join with your invitation: {self.command('join')}"
+            raise ExplainedError("usage.home", reason, next_step)
+        with reading_settings(self.settings_file) as fields:
+            return AgentSettings(
+                name=check_name(fields.text("name")),
+                organisation=check_name(fields.text("organisation")),
+                coordinator=fields.text("coordinator"),
+                certificate=self._find_path(fields, "certificate"),
+                key=self._find_source(fields, "key"),
+                next_key=self._find_source(fields, "next_key"),
+                passphrase_file=self._find_path(fields, "passphrase_file"),
+                agent_key=self._read_path(fields, "agent_key"),
+                artifacts=self._find_path(fields, "artifacts"),
+                fetch=tuple(fields.texts("fetch")) if "fetch" in fields else (),
+                approve_matching="approve_matching" in fields and fields.flag("approve_matching"),
+            )
 
     def write_settings(self, settings: AgentSettings) -> None:
-        """Make the folder, too, for its owner alone."""
-        raise NotImplementedError
+        """Make the folder, too, for its owner alone.  The tables of add-ons stay."""
+        values = {name: getattr(settings, name) for name in AgentSettings.__fields__}
+        text = "".join(f"{name} = {self._spell(value)}\n" for name, value in values.items() if value)
+        old = read_bytes(str(self.settings_file), MAX_DOCUMENT_BYTES) if self.has_joined else b""
+        tables = re.search(rb"^[ \t]*\[.*", old, re.MULTILINE | re.DOTALL)
+        self.make_folder()
+        with creating_file(str(self.settings_file), replace=True) as file:
+            file.write(text.encode(errors="replace") + (b"\n" + tables[0] if tables else b""))
 
     def read_trust(self) -> Trust | None:
         """Return ``trust.json``, with the root that its owner confirmed; None until then."""
-        raise NotImplementedError
+        if not os.path.lexists(self.trust_file):
+            return None
+        try:
+            return read_trust(read_bytes(str(self.trust_file), MAX_DOCUMENT_BYTES))
+        except ExplainedError:
+            raise
+        except Refusal:
+            reason = f"{as_word(str(self.trust_file))} is not a trust file of format 1"
+            raise ExplainedError("home.trust", reason, "Put a colleague's trust.json there.") from None
 
     def write_trust(self, trust: Trust) -> None:
-        raise NotImplementedError
+        """Write it for people to read: it is also what consumers get."""
+        text = json.dumps({"_type": trust.TYPE, **trust.to_json()}, indent=2)
+        replace_file(str(self.trust_file), f"{text}\n".encode())
+
+    def _read_path(self, fields: Fields, name: str) -> Path:
+        return self.folder / os.path.expanduser(fields.text(name))
+
+    def _find_path(self, fields: Fields, name: str) -> Path | None:
+        return self._read_path(fields, name) if name in fields else None
+
+    def _find_source(self, fields: Fields, name: str) -> str | None:
+        return resolve_source(fields.text(name), self.folder) if name in fields else None
+
+    def _spell(self, value: object) -> str:
+        """Write TOML, of which this JSON is a part.  Files in the home are named so that it can be moved."""
+        if isinstance(value, str | Path):
+            value = str(value).removeprefix(f"{self.folder}/")
+        return json.dumps(value, ensure_ascii=False)
