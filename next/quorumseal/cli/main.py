@@ -65,7 +65,10 @@ def _explain(refusal: Refusal) -> ExplainedError:
     if isinstance(refusal, ExplainedError):
         return refusal
     from quorumseal.cli.explanations import explain_to_member
+    from quorumseal.governance.mistakes import PolicyError
 
+    if isinstance(refusal, PolicyError):
+        return ExplainedError(refusal.code, refusal.reason, refusal.next_step)
     return explain_to_member(refusal)
 
 

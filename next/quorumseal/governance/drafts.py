@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""From a plan and keys to a proposal.  Signers sign only what this would have drafted, byte for byte."""
+
+from collections.abc import Mapping
+from datetime import UTC, datetime, time, timedelta
+from typing import Final
+
+from quorumseal.governance.mistakes import mistake
+from quorumseal.governance.plan import Plan
+from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.entries import FIRST_HEAD, Outcome
+from quorumseal.kernel.policy import Log, Policy, ReleaseKey, RevokedKey, Root, Witness
+from quorumseal.kernel.quorum import Need
+from quorumseal.kernel.signers import Key, Signer
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.terms import AgentKey, terms_of
+from quorumseal.value import Value, replace
+
+USUAL_LIFE: Final = timedelta(days=365)
+ROOT_ROLE: Final = "root"
+
+
+class Keyring(Value):
+    """All keys of a policy."""
+
+    signing: Mapping[str, tuple[Key, ...]]
+    agents: Mapping[str, Key]
+    origin: str
+    log_key: Key
+    revoked: tuple[RevokedKey, ...] = ()
+    release_keys: tuple[ReleaseKey, ...] = ()
+
+    def keys_of(self, name: str) -> tuple[Key, ...]:
+        """Return somebody's signing keys, and then that of their agent."""
+        return (*self.signing.get(name, ()), *([self.agents[name]] if name in self.agents else []))
+
+
+class Past(Value):
+    """What a draft follows; for a founding, nothing."""
+
+    root: Root | None = None
+    history: tuple[str, ...] = ()
+    seen: str = FIRST_HEAD
+    inherited: tuple[Outcome, ...] = ()
+
+
+def keyring_of(policy: Policy) -> Keyring:
+    return Keyring(
+        signing={each.name: each.keys for each in policy.signers},
+        agents={each.name: each.key for each in terms_of(policy).agents},
+        origin=policy.log.origin,
+        log_key=policy.log.key,
+        revoked=policy.revoked_keys,
+        release_keys=policy.release_keys,
+    )
+
+
+def draft(plan: Plan, keyring: Keyring, past: Past, *, at_once: bool = False, at: datetime) -> Proposal:
+    """Return an unsigned proposal, with a new root only if members, keys or threshold change."""
+    signers = signers_of(plan, keyring)
+    root = _draft_root(plan, signers, past.root)
+    root_payload = None if root is past.root else write_payload(root)
+    agents = {
+        each.name: keyring.agents[each.name] for each in signers if each.keys and each.name in keyring.agents
+    }
+    terms = replace(
+        plan.terms,
+        agents=tuple(AgentKey(name=name, key=key) for name, key in agents.items()),
+        at_once=at_once,
+    )
+    policy = Policy(
+        root=root.digest if root_payload is None else digest_of(root_payload),
+        history=past.history,
+        seen=past.seen,
+        expires=plan.expires or usual_expiry(at),
+        signers=signers,
+        rules=plan.rules,
+        log=_draft_log(plan, keyring, agents),
+        revoked_keys=tuple(sorted(keyring.revoked, key=lambda each: each.id)),
+        release_keys=keyring.release_keys,
+        notes=terms.to_json(),
+    )
+    return Proposal(root_payload=root_payload, policy_payload=write_payload(policy), inherited=past.inherited)
+
+
+def signers_of(plan: Plan, keyring: Keyring) -> tuple[Signer, ...]:
+    signers = tuple(
+        Signer(
+            name=name,
+            machine=name in plan.machines,
+            roles=roles,
+            keys=() if name in plan.without_keys else keyring.signing.get(name, ()),
+        )
+        for name, roles in plan.roles_of.items()
+    )
+    for each in signers:
+        if not each.keys and each.name not in plan.without_keys:
+            next_step = f"The operator invites them: quorumseal coordinator invite {each.name}"
+            raise mistake(f"{each.name} has no key: they must join first", next_step)
+    return signers
+
+
+def usual_expiry(at: datetime) -> datetime:
+    """At midnight, so that a date says all."""
+    return datetime.combine((at.astimezone(UTC) + USUAL_LIFE).date(), time(), UTC)
+
+
+def _draft_root(plan: Plan, signers: tuple[Signer, ...], present: Root | None) -> Root:
+    members = tuple(
+        replace(
+            each, roles=frozenset({ROOT_ROLE}), keys=tuple(key for key in each.keys if not key.is_passkey)
+        )
+        for each in signers
+        if each.name in plan.root
+    )
+    quorum = (Need(role=ROOT_ROLE, threshold=plan.root_threshold, checks=frozenset()),)
+    if present is not None and (present.signers, present.quorum) == (members, quorum):
+        return present
+    previous = None if present is None else present.digest
+    return Root(organisation=plan.organisation, previous=previous, signers=members, quorum=quorum)
+
+
+def _draft_log(plan: Plan, keyring: Keyring, agents: Mapping[str, Key]) -> Log:
+    named = plan.people if plan.witnesses is None else plan.witnesses
+    witnesses = (
+        Witness(name=f"{plan.organisation}/{name}", key=key) for name, key in agents.items() if name in named
+    )
+    return Log(
+        origin=keyring.origin,
+        key=keyring.log_key,
+        witnesses=tuple(witnesses),
+        threshold=plan.witness_threshold,
+    )

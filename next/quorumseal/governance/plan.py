@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A plan is what ``policy.toml`` says: a root and a policy without their keys and their past."""
+
+from collections.abc import Mapping
+from datetime import datetime
+from typing import Final
+
+from quorumseal.kernel.policy import Policy, Root, Rule
+from quorumseal.kernel.quorum import count_seats
+from quorumseal.rules.terms import Terms, terms_of
+from quorumseal.value import Value, replace
+
+EVERYONE: Final = "everyone"
+"""The role that every person has, and no machine."""
+
+
+class Plan(Value):
+    """Who is there, and what they may do."""
+
+    organisation: str
+    people: Mapping[str, frozenset[str]]
+    """Their roles, without ``EVERYONE``."""
+    machines: Mapping[str, frozenset[str]]
+    without_keys: frozenset[str] = frozenset()
+    """People in whose name machines ask; or whose keys were revoked, and who have no new ones yet."""
+    root: frozenset[str]
+    root_threshold: int
+    witnesses: frozenset[str] | None = None
+    """None: every person who has an agent."""
+    witness_threshold: int = 1
+    rules: tuple[Rule, ...]
+    terms: Terms = Terms()
+    """Without the agents' keys, and never ``at_once``."""
+    expires: datetime | None = None
+    """None: a year after the draft."""
+
+    @property
+    def roles_of(self) -> dict[str, frozenset[str]]:
+        """Of people and machines, by their names in order."""
+        people = {name: roles | {EVERYONE} for name, roles in self.people.items()}
+        return dict(sorted({**people, **self.machines}.items()))
+
+
+def plan_of(root: Root, policy: Policy) -> Plan:
+    """Return as much of a root and a policy as ``policy.toml`` can say."""
+    terms = terms_of(policy)
+    witnesses = frozenset(witness_owner(each.name) for each in policy.log.witnesses)
+    with_agents = policy.persons & {agent.name for agent in terms.agents}
+    return Plan(
+        organisation=root.organisation,
+        people={each.name: each.roles - {EVERYONE} for each in policy.signers if not each.machine},
+        machines={each.name: each.roles - {EVERYONE} for each in policy.signers if each.machine},
+        without_keys=frozenset(each.name for each in policy.signers if not each.keys),
+        root=frozenset(each.name for each in root.signers),
+        root_threshold=count_seats(root.quorum),
+        witnesses=None if witnesses == with_agents else witnesses,
+        witness_threshold=policy.log.threshold,
+        rules=policy.rules,
+        terms=replace(terms, agents=(), at_once=False),
+        expires=policy.expires,
+    )
+
+
+def witness_owner(witness: str) -> str:
+    """A witness is called ``ORGANISATION/NAME``."""
+    return witness.rpartition("/")[2]

@@ -1,0 +1,194 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Read ``policy.toml``.  The comments that ``commented_file`` writes are its reference."""
+
+import re
+import tomllib
+from collections.abc import Callable, Iterable, Mapping
+from datetime import UTC, date, datetime, time, timedelta
+from typing import Final, TypeVar
+
+from quorumseal.governance.defaults import TEMPORARY_TIME, suggest_root_threshold
+from quorumseal.governance.mistakes import mistake
+from quorumseal.governance.plan import EVERYONE, Plan
+from quorumseal.kernel.policy import MAX_TEMPORARY_TIME, MAX_WITNESS_THRESHOLD, Action, Rule
+from quorumseal.kernel.quorum import MAX_ROLES_PER_QUORUM, MAX_THRESHOLD, Need, count_seats
+from quorumseal.proofs.strict_json.document import JsonValue
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.objects import text_format
+from quorumseal.proofs.strict_json.values import check_name, cut_to_milliseconds
+from quorumseal.refusal import FormatError
+from quorumseal.rules.calendar import Calendar, read_span
+from quorumseal.rules.terms import Terms
+from quorumseal.terminal.foreign_text import visible
+from quorumseal.value import replace
+
+MAX_POLICY_FILE_BYTES: Final = 1 << 20
+_TOP: Final = "document"
+_Read = TypeVar("_Read")
+
+
+def read_plan(policy_file: str) -> Plan:
+    """Return what the file says.  Whether a team could work by it is another question."""
+    try:
+        fields = Fields(_with_dates_as_text(tomllib.loads(policy_file)), _TOP)
+        plan = _read_whole(fields)
+        fields.require_all_read()
+    except (tomllib.TOMLDecodeError, RecursionError) as error:
+        raise mistake(f"The policy is not TOML: {visible(str(error))}") from None
+    except FormatError as error:
+        raise mistake(f"The policy has a mistake: {_as_people_count(str(error.facts['detail']))}") from None
+    return plan
+
+
+def _read_whole(fields: Fields) -> Plan:
+    organisation = _parse(fields, "organisation", check_name)
+    people, machines = _read_roles(fields.object("people")), _read_roles(_table(fields, "machines"))
+    without_keys = _names(fields, "without_keys")
+    rules = tuple(map(_read_rule, fields.objects("rule")))
+    root, witnesses = _table(fields, "root"), _table(fields, "witnesses")
+    members = _names(root, "members", people.keys() - without_keys)
+    usual = suggest_root_threshold({name: people.get(name, frozenset()) for name in members}, rules)
+    return Plan(
+        organisation=organisation,
+        people=people,
+        machines=machines,
+        without_keys=without_keys,
+        root=members,
+        root_threshold=_threshold(root, usual, MAX_THRESHOLD),
+        witnesses=_names(witnesses, "members") if "members" in witnesses else None,
+        witness_threshold=_threshold(witnesses, 1, MAX_WITNESS_THRESHOLD),
+        rules=rules,
+        terms=replace(_read_terms(fields), drill="drill" in fields and fields.flag("drill")),
+        expires=_parse(fields, "expires", _read_expiry) if "expires" in fields else None,
+    )
+
+
+def _read_roles(table: Fields) -> dict[str, frozenset[str]]:
+    return {name: _names(table, name) - {EVERYONE} for name in sorted(_keys(table))}
+
+
+def _read_rule(fields: Fields) -> Rule:
+    action, quorum, checks = (
+        fields.choice("action", Action),
+        fields.object("quorum"),
+        _table(fields, "checks"),
+    )
+    needs = tuple(
+        Need(
+            role=role,
+            threshold=quorum.integer(role, at_least=1, at_most=MAX_THRESHOLD),
+            checks=_names(checks, role),
+        )
+        for role in _keys(quorum)
+    )
+    if not 1 <= len(needs) <= MAX_ROLES_PER_QUORUM:
+        raise FormatError(f"{quorum.where} must name 1 to {MAX_ROLES_PER_QUORUM} roles")
+    for role in checks.names():
+        if role not in quorum:
+            raise FormatError(f"{checks.path(role)}: this role is not in the quorum")
+    rule = Rule(
+        action=action,
+        products=_names(fields, "products"),
+        requesters=_names(fields, "requesters", {EVERYONE}),
+        requester_counts="requester_counts" in fields and fields.flag("requester_counts"),
+        quorum=needs,
+        veto=_names(fields, "veto"),
+        waivable=_names(fields, "waivable"),
+        lasts=_read_lasts(fields, action),
+    )
+    if not rule.products:
+        raise FormatError(f"{fields.path('products')} must name a product")
+    if (action.is_temporary or rule.requester_counts) and count_seats(needs) == 1:
+        raise FormatError(f"{quorum.where} must have two seats, or one person could {action} alone")
+    return rule
+
+
+def _read_lasts(fields: Fields, action: Action) -> timedelta | None:
+    if "lasts" not in fields:
+        return TEMPORARY_TIME if action.is_temporary else None
+    if not action.is_temporary:
+        raise FormatError(f"{fields.path('lasts')}: only break-glass and hold end by themselves")
+    lasts = _parse(fields, "lasts", _read_duration)
+    if not timedelta(0) < lasts <= MAX_TEMPORARY_TIME:
+        raise fields.invalid_field("lasts", f"at most {MAX_TEMPORARY_TIME.days}d")
+    return lasts
+
+
+def _read_terms(whole: Fields) -> Terms:
+    """Spell them as they are signed, so that their own reader judges them."""
+    fields, signed = _table(whole, "terms"), Terms().to_json()
+    for name in ("deadline", "max_extensions", "turns", "break_glass_per_quarter"):
+        if name in fields:
+            signed[name] = fields.value(name)
+    for name in ("veto_window", "report_within"):
+        if name in fields:
+            signed[f"{name}_seconds"] = int(_parse(fields, name, _read_duration).total_seconds())
+    calendar = _table(whole, "calendar")
+    given = {name: calendar.value(name) for name in calendar.names()}
+    calendar = Fields({**Calendar().to_json(), **given}, calendar.where)
+    terms = replace(Terms.read(Fields(signed, fields.where)), calendar=Calendar.read(calendar))
+    calendar.require_all_read()
+    return terms
+
+
+def _read_duration(text: str) -> timedelta:
+    span = timedelta(0) if text == "0s" else read_span(text)
+    if not isinstance(span, timedelta):
+        raise FormatError("this runs by the clock, so write it like 10m, 12h or 3d")
+    return span
+
+
+def _read_expiry(text: str) -> datetime:
+    if not re.fullmatch(r"2\d{3}-\d\d-\d\dT.*[+-]\d\d:\d\d", text):
+        raise FormatError("write a date like 2027-12-31, without quotes")
+    try:
+        return cut_to_milliseconds(datetime.fromisoformat(text))
+    except ValueError:
+        raise FormatError("there is no such date") from None
+
+
+def _table(fields: Fields, name: str) -> Fields:
+    return fields.object(name) if name in fields else Fields({}, fields.path(name))
+
+
+def _threshold(table: Fields, usual: int, most: int) -> int:
+    return table.integer("threshold", at_least=1, at_most=most) if "threshold" in table else usual
+
+
+def _keys(table: Fields) -> list[str]:
+    return [_parse(Fields({name: name}, table.where), name, check_name) for name in table.names()]
+
+
+def _names(fields: Fields, name: str, usual: Iterable[str] = ()) -> frozenset[str]:
+    if name not in fields:
+        return frozenset(usual)
+    return frozenset(
+        _parse(Fields({name: each}, fields.where), name, check_name) for each in fields.texts(name)
+    )
+
+
+def _parse(fields: Fields, name: str, parse: Callable[[str], _Read]) -> _Read:
+    parsed: _Read = text_format(parse).read(fields, name)
+    return parsed
+
+
+def _with_dates_as_text(value: object, key: str = "") -> JsonValue:
+    """TOML has dates, times and fractions, which JSON's reader does not know."""
+    match value:
+        case Mapping():
+            return {name: _with_dates_as_text(each, name) for name, each in value.items()}
+        case list():
+            return [_with_dates_as_text(each) for each in value]
+        case bool() | int() | str():
+            return value
+        case datetime():
+            return value.isoformat()
+        case date() if key == "expires":
+            return datetime.combine(value, time(), UTC).isoformat()
+    return str(value)
+
+
+def _as_people_count(detail: str) -> str:
+    """Turn ``document.rule[0].quorum`` into ``rule 1, quorum``."""
+    place = detail.removeprefix(_TOP).removeprefix(".")
+    return visible(re.sub(r"^rule\[(\d+)\]\.?", lambda found: f"rule {int(found[1]) + 1}, ", place))

@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Who could fill a rule, if all who are there approve."""
+
+from collections.abc import Iterable, Set
+
+from quorumseal.kernel.policy import Action, Rule
+from quorumseal.kernel.quorum import count_seats, fill_seats
+from quorumseal.kernel.signers import Signer
+
+
+def can_be_filled(rule: Rule, signers: Iterable[Signer], away: Set[str] = frozenset()) -> bool:
+    roles_of = {each.name: each.roles for each in signers if each.name not in away and has_seat(each, rule)}
+    return len(fill_seats(rule.quorum, roles_of)) == count_seats(rule.quorum)
+
+
+def has_seat(signer: Signer, rule: Rule) -> bool:
+    """C4, for machines."""
+    if signer.machine and (rule.action.is_temporary or signer.roles & rule.requesters):
+        return False
+    return any(need.role in signer.roles for need in rule.quorum)
+
+
+def requesters_of(rule: Rule, signers: Iterable[Signer]) -> list[str]:
+    """Return the people who may ask; where a machine may, it can name anybody."""
+    listed = list(signers)
+    by_machine = any(each.machine and each.roles & rule.requesters for each in listed)
+    return [each.name for each in listed if not each.machine and (by_machine or each.roles & rule.requesters)]
+
+
+def asking_in_vain(rule: Rule, signers: Iterable[Signer]) -> list[str]:
+    """Return those requesters whose requests can never get their quorum."""
+    listed = list(signers)
+    asking = requesters_of(rule, listed)
+    if not can_be_filled(rule, listed):
+        return asking
+    return [] if rule.requester_counts else [each for each in indispensable(rule, listed) if each in asking]
+
+
+def indispensable(rule: Rule, signers: Iterable[Signer]) -> list[str]:
+    """Return those without whom the seats cannot be filled.  They sit in every seating, so one is enough."""
+    listed = list(signers)
+    seated = fill_seats(rule.quorum, {each.name: each.roles for each in listed if has_seat(each, rule)})
+    return [name for name in sorted(seated) if not can_be_filled(rule, listed, {name})]
+
+
+def rules_for(action: Action, rules: Iterable[Rule]) -> list[Rule]:
+    return [rule for rule in rules if rule.action is action]

@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Refuse a plan under which nothing could be released, witnessed, or ever changed again."""
+
+from collections import Counter
+from collections.abc import Iterable, Set
+from zoneinfo import ZoneInfo
+
+from quorumseal.governance.mistakes import mistake, unworkable
+from quorumseal.governance.plan import EVERYONE, Plan
+from quorumseal.governance.seats import asking_in_vain, can_be_filled, requesters_of, rules_for
+from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
+from quorumseal.kernel.signers import MAX_SIGNERS, Signer
+from quorumseal.terminal.foreign_text import visible
+from quorumseal.terminal.words import names_text
+
+
+def check_plan(plan: Plan, *, is_founding: bool) -> None:
+    """Later on, somebody may be without a key for a while: a stolen one must go even if no other is there."""
+    _check_names(plan)
+    with_keys = plan.roles_of.keys() - plan.without_keys
+    if len(plan.people.keys() & with_keys) < 2:
+        reason = "One person cannot be a quorum: nobody approves their own request alone"
+        raise unworkable(reason, "Name a second person. To play a release by yourself: quorumseal try")
+    _check_reach(
+        "the root", plan.root & with_keys, plan.root_threshold, "the policy could never change again"
+    )
+    witnesses = with_keys & (plan.people.keys() if plan.witnesses is None else plan.witnesses)
+    _check_reach("the witnesses", witnesses, plan.witness_threshold, "nothing could be published")
+    if len(witnesses) > MAX_WITNESSES or len(plan.roles_of) > MAX_SIGNERS:
+        raise mistake(
+            f"A policy has room for {MAX_SIGNERS:,} signers, and {MAX_WITNESSES} witnesses among them"
+        )
+    if not rules_for(Action.RELEASE, plan.rules):
+        raise unworkable("No rule is for a release", 'Write a [[rule]] with action = "release".')
+    for rule in plan.rules:
+        _check_rule(rule, plan, plan.without_keys if is_founding else frozenset())
+
+
+def _check_names(plan: Plan) -> None:
+    if both := plan.people.keys() & plan.machines.keys():
+        raise mistake(f"{min(both)} is among the people and among the machines")
+    _check_known("root.members", plan.root, plan.people.keys(), "person")
+    _check_known("without_keys", plan.without_keys, plan.roles_of.keys(), "person")
+    _check_known("witnesses.members", plan.witnesses or (), plan.roles_of.keys(), "person or machine")
+    roles = {EVERYONE}.union(*plan.roles_of.values())
+    _check_known("terms.turns", plan.terms.turns, roles, "role")
+    for rule in plan.rules:
+        named = {*rule.requesters, *rule.veto, *(need.role for need in rule.quorum)}
+        _check_known(f"The rule for {_about(rule)}", named, roles, "role")
+    ruled = Counter((rule.action, product) for rule in plan.rules for product in sorted(rule.products))
+    for (action, product), count in ruled.items():
+        if count > 1:
+            raise mistake(f"There are {count} rules for a {action} of {product}")
+    try:
+        ZoneInfo(plan.terms.calendar.zone)
+    except (KeyError, ValueError, OSError):
+        raise mistake(f"calendar.zone: there is no time zone {visible(plan.terms.calendar.zone)}") from None
+
+
+def _check_known(place: str, named: Iterable[str], known: Set[str], kind: str) -> None:
+    if unknown := set(named) - known:
+        raise mistake(f"{place} names {min(unknown)}, but the policy has no such {kind}")
+
+
+def _check_reach(who: str, members: Set[str], threshold: int, consequence: str) -> None:
+    if len(members) < threshold:
+        reason = f"The threshold of {who} is {threshold}, but {len(members)} would have keys: {consequence}"
+        raise unworkable(reason, "Add a member, or lower the threshold.")
+
+
+def _check_rule(rule: Rule, plan: Plan, unable: Set[str]) -> None:
+    signers = [
+        Signer(
+            name=name, machine=name in plan.machines, roles=frozenset() if name in unable else roles, keys=()
+        )
+        for name, roles in plan.roles_of.items()
+    ]
+    asking = requesters_of(rule, signers)
+    if not asking:
+        raise unworkable(f"Nobody could ask for {_about(rule)}", "Name a role among its requesters.")
+    if not can_be_filled(rule, signers):
+        reason = f"Too few could approve {_about(rule)}: nobody fills two seats"
+        raise unworkable(reason, "Add people to its roles, or lower its quorum.")
+    if len(asking_in_vain(rule, signers)) == len(asking):
+        reason = f"Whoever asks for {_about(rule)} is also needed to approve it"
+        raise unworkable(reason, "Write requester_counts = true in its rule, or add people.")
+
+
+def _about(rule: Rule) -> str:
+    return f"a {rule.action} of {names_text(sorted(rule.products), joint='or')}"
