@@ -13,7 +13,7 @@ from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.refusal import Refusal
 from quorumseal.value import Value, field
 
-SERVER_NAME: Final = "coordinator.quorumseal"
+SERVER_NAME: Final = "coordinator.quorumseal.invalid"
 """The name in a coordinator's self-made certificate, whatever its address is."""
 CODE_BYTES: Final = 16
 FINGERPRINT_BYTES: Final = 16
