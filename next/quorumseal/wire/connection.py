@@ -1,21 +1,207 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The gRPC client."""
+"""The gRPC client.  It bounds each answer in time, size and shape; the replica finds out if it is true."""
 
+import time
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from typing import Final, TypeVar
+
+from google.protobuf.message import DecodeError, Message
+
+from quorumseal.kernel.signers import MAX_SIGNERS
+from quorumseal.kernel.statements import Approval, Rejection, Request
+from quorumseal.proofs.log.merkle import HASH_SIZE
+from quorumseal.proofs.log.note import MAX_NOTE_BYTES
+from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.wire.invitations import Invitation
-from quorumseal.wire.link import Link
+from quorumseal.proofs.strict_json.document import MAX_INTEGER, canonical_json, read_json
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.values import check_artifact_name, check_log_origin, check_name
+from quorumseal.refusal import FormatError, Refusal, require
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.proposals import Proposal
+from quorumseal.wire.channels import PATIENCE_SECONDS, Channels
+from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint, read_addresses
+from quorumseal.wire.link import Link, LogPage, Pending, Published
+from quorumseal.wire.messages import (
+    MAX_DIGESTS_PER_CALL,
+    MAX_WAIT_SECONDS,
+    at_most,
+    read_envelope,
+    read_object,
+    write_envelope,
+)
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+
+CALL_SECONDS: Final = 10.0
+TRANSFER_SECONDS: Final = 45.0
+"""For all attachments that one asks for, where some are large."""
+MIN_BYTES_PER_SECOND: Final = 128 << 10
+"""Of what is sent."""
+MAX_PAGE_ENTRIES: Final = 10_000
+MAX_FRONTIER_HASHES: Final = 64
+MAX_PROPOSALS: Final = 256
+MAX_PLACES: Final = 16
+
+_Answer = TypeVar("_Answer", bound=Message)
 
 
-def connect(address: str, certificate_pem: bytes | None, organisation: str, agent_key: PrivateKey) -> Link:
+class Connection:
+    """A ``Link`` over gRPC; safe for several threads."""
+
+    def __init__(self, channels: Channels) -> None:
+        self._channels = channels
+
+    def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
+        wait_seconds = max(0, min(wait_seconds, MAX_WAIT_SECONDS))
+        request = wire.ReadLogRequest(origin=origin, start=start, wait_seconds=wait_seconds)
+        page = self._call(request, wire.ReadLogResponse, CALL_SECONDS + wait_seconds)
+        with _reading_answer():
+            frontier = at_most(MAX_FRONTIER_HASHES, page.frontier)
+            require(all(len(each) == HASH_SIZE for each in frontier), "coordinator.answer")
+            require(
+                page.start <= MAX_INTEGER and len(page.checkpoint) <= MAX_NOTE_BYTES, "coordinator.answer"
+            )
+            return LogPage(
+                origin=page.origin and check_log_origin(page.origin),
+                start=page.start,
+                entries=at_most(MAX_PAGE_ENTRIES, page.entries),
+                frontier=frontier,
+                checkpoint=page.checkpoint,
+                is_last=page.is_last,
+            )
+
+    def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
+        statement, attached = write_envelope(envelope), [each.data for each in attachments]
+        match Fields(read_json(envelope.payload)).text("predicateType"):
+            case Request.TYPE:
+                self._call(wire.StartRequest(statement=statement, attachments=attached), wire.StartResponse)
+            case Approval.TYPE | Rejection.TYPE:
+                self._call(wire.DecideRequest(statement=statement, attachments=attached), wire.DecideResponse)
+            case _:
+                declared = wire.DeclareRequest(statement=statement, attachments=attached)
+                self._call(declared, wire.DeclareResponse)
+
+    def cosign(self, note: bytes) -> None:
+        self._call(wire.CosignRequest(note=note), wire.CosignResponse)
+
+    def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        found: dict[str, Attachment] = {}
+        wanted, seconds = sorted(set(digests)), CALL_SECONDS
+        ends_at = time.monotonic() + TRANSFER_SECONDS
+        while wanted:
+            asked, wanted = wanted[:MAX_DIGESTS_PER_CALL], wanted[MAX_DIGESTS_PER_CALL:]
+            answer = self._call(wire.GetAttachmentRequest(digests=asked), wire.GetAttachmentResponse, seconds)
+            with _reading_answer():
+                sent = [Attachment(data=data) for data in at_most(len(asked), answer.attachments)]
+                deferred = set(at_most(len(asked), answer.deferred)).intersection(asked)
+            found |= {digest: each for each in sent if (digest := each.digest) in asked}
+            if deferred:
+                wanted, seconds = [*sorted(deferred), *wanted], TRANSFER_SECONDS
+            seconds = min(seconds, ends_at - time.monotonic())
+            if wanted and seconds <= 0:
+                raise self._channels.unreachable("slow")
+        return found
+
+    def get_published(self, request: str | None) -> Published:
+        answer = self._call(wire.GetPublishedRequest(request=request), wire.GetPublishedResponse)
+        with _reading_answer():
+            require("/" not in answer.bundle_name, "coordinator.answer")
+            return Published(
+                bundle_name=answer.bundle_name and check_artifact_name(answer.bundle_name),
+                bundle=answer.bundle,
+                status=answer.status,
+                places=at_most(MAX_PLACES, answer.places),
+            )
+
+    def get_pending(self) -> Pending:
+        answer = self._call(wire.GetProposalsRequest(), wire.GetProposalsResponse)
+        with _reading_answer():
+            proposals = at_most(MAX_PROPOSALS, answer.proposals)
+            return Pending(
+                proposals=tuple(read_object(each, Proposal) for each in proposals),
+                enrolments=tuple(map(read_envelope, at_most(2 * MAX_SIGNERS, answer.enrolments))),
+                invited=tuple(map(check_name, at_most(2 * MAX_SIGNERS, answer.invited))),
+            )
+
+    def put_proposal(self, proposal: Proposal) -> None:
+        request = wire.PutProposalRequest(proposal=canonical_json(proposal.to_json()))
+        self._call(request, wire.PutProposalResponse)
+
+    def needs_signing_key(self) -> bool:
+        return self._call(wire.GetInvitationRequest(), wire.GetInvitationResponse).needs_signing_key
+
+    def enroll(self, enrolment: Envelope) -> None:
+        self._call(wire.EnrollRequest(enrolment=write_envelope(enrolment)), wire.EnrollResponse)
+
+    def close(self) -> None:
+        self._channels.close()
+
+    def _call(self, request: Message, kind: type[_Answer], seconds: float = CALL_SECONDS) -> _Answer:
+        method, data = type(request).__name__.removesuffix("Request"), request.SerializeToString()
+        answer = self._channels.call(method, data, seconds=seconds + len(data) / MIN_BYTES_PER_SECOND)
+        with _reading_answer():
+            return kind.FromString(answer)
+
+
+def connect(
+    address: str,
+    certificate_pem: bytes | None,
+    organisation: str,
+    agent_key: PrivateKey,
+    *,
+    patience: float = PATIENCE_SECONDS,
+) -> Link:
     """Return a link at once; its calls reach whichever of the addresses serves."""
-    raise NotImplementedError
-
-
-def fetch_certificate(invitation: Invitation) -> bytes | None:
-    """Return the certificate that the invitation names, or None if a public authority vouches."""
-    raise NotImplementedError
+    return Connection(Channels(address, certificate_pem, organisation, agent_key, patience))
 
 
 def fetch_needs_signing_key(invitation: Invitation, certificate_pem: bytes | None) -> bool:
     """Ask whether the invitation is a signer's or an auditor's; refuse one that is used or over."""
-    raise NotImplementedError
+    channels = Channels(
+        invitation.address, certificate_pem, invitation.organisation, invitation.key, PATIENCE_SECONDS
+    )
+    with closing(Connection(channels)) as connection:
+        return connection.needs_signing_key()
+
+
+def fetch_certificate(invitation: Invitation) -> bytes | None:
+    """Return the certificate that the invitation names, or None if a public authority vouches."""
+    if not invitation.fingerprint:
+        return None
+    refusal = Refusal("coordinator.unreachable", address=invitation.address, cause="closed")
+    for address in read_addresses(invitation.address):
+        shown = _find_certificate(address)
+        if shown is not None and certificate_fingerprint(shown) == invitation.fingerprint:
+            return shown
+        if shown is not None:
+            refusal = Refusal("coordinator.other_certificate", address=address)
+    raise refusal
+
+
+def _find_certificate(address: str) -> bytes | None:
+    import socket
+    import ssl
+
+    host, _, port = address.rpartition(":")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE  # the caller compares it with the invitation
+    context.set_alpn_protocols(["h2"])
+    try:
+        with (
+            socket.create_connection((host.strip("[]"), int(port)), timeout=CALL_SECONDS) as plain,
+            context.wrap_socket(plain, server_hostname=SERVER_NAME) as wrapped,
+        ):
+            return ssl.DER_cert_to_PEM_cert(wrapped.getpeercert(binary_form=True) or b"").encode()
+    except (OSError, ValueError):
+        return None
+
+
+@contextmanager
+def _reading_answer() -> Iterator[None]:
+    """Blame the coordinator for a malformed answer, and repeat nothing of it."""
+    try:
+        yield
+    except (DecodeError, FormatError):
+        raise Refusal("coordinator.answer") from None

@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""From values to the messages of ``protos/`` and back.  Both sides read them as hostile."""
+
+from collections.abc import Sequence
+from typing import Final, TypeVar
+
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.proofs.signatures.dsse import MAX_SIGNATURES, Envelope, Signature
+from quorumseal.proofs.strict_json.document import read_json
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.objects import JsonObject
+from quorumseal.proofs.strict_json.values import check_digest
+from quorumseal.refusal import FormatError
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+
+SERVICE: Final = "quorumseal.v1.CoordinatorService"
+MAX_WAIT_SECONDS: Final = 60
+MAX_DIGESTS_PER_CALL: Final = 64
+
+_Item = TypeVar("_Item")
+_Object = TypeVar("_Object", bound=JsonObject)
+
+
+def write_envelope(envelope: Envelope) -> wire.Envelope:
+    signatures = [wire.Envelope.Signature(keyid=each.keyid, sig=each.sig) for each in envelope.signatures]
+    return wire.Envelope(payload=envelope.payload, signatures=signatures)
+
+
+def read_envelope(message: wire.Envelope) -> Envelope:
+    signatures = at_most(MAX_SIGNATURES, message.signatures)
+    if not signatures:
+        raise FormatError("an envelope has no signature")
+    envelope = Envelope(
+        payload=message.payload,
+        signatures=tuple(Signature(keyid=check_digest(each.keyid), sig=each.sig) for each in signatures),
+    )
+    envelope.check()
+    return envelope
+
+
+def read_object(data: bytes, kind: type[_Object]) -> _Object:
+    fields = Fields(read_json(data, max_bytes=MAX_DOCUMENT_BYTES))
+    found = kind.read(fields)
+    fields.require_all_read()
+    return found
+
+
+def at_most(count: int, items: Sequence[_Item]) -> tuple[_Item, ...]:
+    """Refuse a long list before anything is made of it: millions of empty items fit in a message."""
+    if len(items) > count:
+        raise FormatError(f"expected a list of at most {count} items, got {len(items)}")
+    return tuple(items)
