@@ -1,2 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds and hashes the files of a release."""
+"""The files of a release, on the machine of whoever asks: never through the coordinator.
+
+``digests`` hashes them.  For a signer, ``finder`` looks for those that a request names, ``downloads`` gets
+those that are elsewhere, and ``manifests`` tells an image that poses as a file.
+"""

@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Artifacts from the address that a requester named.
+
+A signer's machine reaches servers that the requester cannot.  So only the signer's own settings lead to an
+address inside the network, and size and time are limited.
+"""
+
+import hashlib
+import os
+import shutil
+import time
+from collections.abc import Sequence
+from functools import partial
+from ipaddress import IPv6Address, ip_address
+from typing import Final
+from urllib.parse import quote, unquote, urlsplit
+
+from quorumseal.artifacts.finder import HashedFile
+from quorumseal.cli.http_client import Limits, NoAnswerError, fetch_pieces
+from quorumseal.kernel.documents import Subject
+from quorumseal.terminal.screen import Progress
+
+MAX_DOWNLOAD_BYTES: Final = 64 << 30
+MAX_WAIT_SECONDS: Final = 30
+"""For all files together, beyond the time that their bytes and their number earn."""
+MIN_BYTES_PER_SECOND: Final = 256 << 10
+_SECONDS_PER_FILE: Final = 0.5
+
+
+def is_allowed(url: str, prefixes: Sequence[str]) -> bool:
+    """Whether an address lies below one of the signer's own.  A prefix ends with a whole host or folder."""
+    path = url
+    while (decoded := unquote(path)) != path:  # some servers decode twice
+        path = decoded
+    if ".." in path or "\\" in path:
+        return False
+    return any(f"{url}/".startswith(prefix.rstrip("/") + "/") for prefix in prefixes)
+
+
+def check_address(url: str, address: str | None, *, prefixes: Sequence[str]) -> None:
+    """Refuse a URL, or one of the IP addresses of its host."""
+    is_own, is_https = is_allowed(url, prefixes), urlsplit(url).scheme == "https"
+    if not is_own and not is_https:
+        raise NoAnswerError("its address is not https")
+    if address is None:
+        return
+    found = ip_address(address.partition("%")[0])
+    if isinstance(found, IPv6Address):
+        found = found.ipv4_mapped or found.sixtofour or found
+    if not is_https and not found.is_loopback:
+        raise NoAnswerError("its address is not https")
+    if not is_own and (not found.is_global or found.is_multicast):
+        raise NoAnswerError("its address is inside your network, and not under fetch in your settings")
+
+
+def download_artifacts(
+    address: str, artifacts: Sequence[Subject], folder: str, prefixes: Sequence[str], progress: Progress
+) -> list[HashedFile]:
+    """Fetch artifacts into a private folder; the first failure ends it with a ``NoAnswerError``."""
+    room = min(MAX_DOWNLOAD_BYTES, shutil.disk_usage(folder).free * 3 // 4)
+    began, done, downloaded = time.monotonic(), 0, []
+    try:
+        for number, artifact in enumerate(artifacts):
+            earned = MAX_WAIT_SECONDS + number * _SECONDS_PER_FILE + done / MIN_BYTES_PER_SECOND
+            limits = Limits(
+                max_bytes=room - done,
+                seconds=min(MAX_WAIT_SECONDS, began + earned - time.monotonic()),
+                min_bytes_per_second=MIN_BYTES_PER_SECOND,
+                check=partial(check_address, prefixes=prefixes),
+            )
+            # Not under the requester's name, which some system might read as a device or a drive.
+            path, digest = os.path.join(folder, f"download-{number}"), hashlib.sha256()
+            with open(path, "xb") as file:
+                for piece in fetch_pieces(f"{address.rstrip('/')}/{quote(artifact.name)}", limits):
+                    file.write(piece.data)
+                    digest.update(piece.data)
+                    done += len(piece.data)
+                    progress(done, done + piece.left)
+            downloaded.append(
+                HashedFile(artifact=artifact, path=path, sha256=digest.digest(), is_downloaded=True)
+            )
+    except OSError as error:
+        raise NoAnswerError(f"this machine cannot keep the files: {error.strerror}") from None
+    finally:
+        progress(done, done)
+    return downloaded

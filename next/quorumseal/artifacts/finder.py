@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which files on a signer's machine are the artifacts of a request."""
+
+import os
+from collections.abc import Iterable, Sequence
+from unicodedata import normalize
+
+from quorumseal.artifacts.digests import FoundFile, find_file, hash_files
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.documents import Subject
+from quorumseal.kernel.files import File, match_files
+from quorumseal.kernel.statements import Request
+from quorumseal.refusal import Refusal
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Progress
+from quorumseal.value import Value
+
+
+class HashedFile(Value):
+    """A file that was hashed here, and the artifact that it should be."""
+
+    artifact: Subject
+    path: str
+    sha256: bytes
+    is_downloaded: bool = False
+    """The requester chose its source, so a match proves little."""
+
+    @property
+    def matches(self) -> bool:
+        return self.sha256 == self.artifact.digest.sha256
+
+
+def find_artifacts(
+    request: Request, named: Sequence[str], usual_folders: Sequence[str], progress: Progress
+) -> list[HashedFile]:
+    """Hash the files that the signer names, and look for the others in the named, then the usual folders."""
+    folders = [path for path in named if os.path.isdir(path)]
+    files = [find_file(path) for path in named if path not in folders]
+    hashed = [
+        HashedFile(artifact=_artifact_of(request, found, each.sha256), path=found.path, sha256=each.sha256)
+        for found, each in zip(files, hash_files(files, progress), strict=True)
+    ]
+    known = {each.artifact for each in hashed}
+    places = [
+        place
+        for folder in (*folders, *usual_folders)
+        for place in (os.path.join(folder, f"{request.product}@{request.version}"), folder)
+    ]
+    below = {
+        artifact: find_file(path)
+        for artifact in request.artifacts
+        if artifact.uri is None and artifact not in known and (path := _find_below(places, artifact.name))
+    }
+    return hashed + [
+        HashedFile(artifact=artifact, path=found.path, sha256=each.sha256)
+        for (artifact, found), each in zip(
+            below.items(), hash_files([*below.values()], progress), strict=True
+        )
+    ]
+
+
+def _artifact_of(request: Request, found: FoundFile, sha256: bytes) -> Subject:
+    """Return the artifact that a file is called, or else the one with its bytes, or else the only one."""
+    path = found.path.replace(os.sep, "/")
+    try:
+        return match_files(request, [File(path=path, sha256=sha256)], renamed=True)[0]
+    except Refusal as refusal:
+        files = [each for each in request.artifacts if each.uri is None]
+        called = [each for each in files if each.digest.sha256.hex() == refusal.facts.get("approved")]
+        if called or len(files) == 1:
+            return (called or files)[0]
+    reason = f"{as_word(found.path)} is not part of {request.product} {request.version}"
+    raise ExplainedError("artifact.other", reason, "Name its files, or the folder that holds them.")
+
+
+def _find_below(folders: Iterable[str], name: str) -> str | None:
+    """No artifact's name leads out of a folder.  Some Macs write ü as two characters."""
+    spellings = (name, normalize("NFC", name), normalize("NFD", name))
+    paths = (os.path.join(folder, each) for folder in folders for each in spellings)
+    return next(filter(os.path.isfile, paths), None)
