@@ -77,6 +77,7 @@ def _run(name: str, words: list[str]) -> int:
     parser = _Parser(f"quorumseal {name}", command.ABOUT)
     command.add_arguments(parser)
     parser.add_argument("--json", action="store_true", help="write the answer as JSON")
+    parser.set_defaults(typed=(*name.split(), *words))  # for "run it again, with this option"
     parser.check_options(words)
     if words in (["-h"], ["--help"]):
         parser.print_help()

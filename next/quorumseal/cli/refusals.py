@@ -53,10 +53,13 @@ class ExplainedError(Refusal):
         reason: str,
         next_step: str,
         *,
+        command: str = "",
         facts: Mapping[str, Fact] | None = None,
     ) -> None:
         super().__init__(code, **(facts or {}))
         self.reason, self.next_step = reason, next_step
+        self.command = command
+        """It follows the next step, on a line of its own that is never wrapped."""
         self.lead = ""
         """What the reason means for the person who asked, such as ``Do not use widget.tar.gz``."""
         self.warnings: tuple[str, ...] = ()
@@ -65,7 +68,8 @@ class ExplainedError(Refusal):
         return f"{self.lead}: {self.reason}" if self.lead else self.reason
 
     def to_json(self) -> dict[str, object]:
-        words = {"reason": self.reason, "next_step": self.next_step, "warnings": self.warnings}
+        next_step = f"{self.next_step} {self.command}".rstrip()
+        words = {"reason": self.reason, "next_step": next_step, "warnings": self.warnings}
         return {"code": self.code, "exit": int(exit_code_of(self.code)), **words}
 
 
@@ -76,3 +80,5 @@ def draw_refusal(refusal: ExplainedError) -> None:
     for warning in refusal.warnings:
         screen.say(Mark.WARNING, warning, indent=GAP)
     screen.add(f"{refusal.next_step} [{refusal.code}]")
+    if refusal.command:
+        screen.command("", refusal.command)

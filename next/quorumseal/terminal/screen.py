@@ -65,7 +65,7 @@ class Screen:
     def command(self, label: str, command: str) -> None:
         """Write what to type next.  It is never wrapped, so that it can be pasted."""
         label, command = _printable(label), _printable(command)
-        fits = columns(label + GAP + command) <= self._look.width
+        fits = not label or columns(label + GAP + command) <= self._look.width
         self._write([label + GAP + command] if fits else [*wrap(label, self._look.width), GAP + command])
 
     def facts(self, pairs: Iterable[tuple[str, str]]) -> None:

@@ -42,7 +42,7 @@ class Answer:
     @property
     def code(self) -> str | None:
         """That of its refusal."""
-        found = re.search(r"\[([a-z_]+\.[a-z_]+)\]\s*\Z", self.err)
+        found = re.search(r"\[([a-z_]+\.[a-z_]+)\]\s*(quorumseal .*\s*)?\Z", self.err)
         return found[1] if found else None
 
 
