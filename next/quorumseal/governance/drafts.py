@@ -56,10 +56,18 @@ def keyring_of(policy: Policy) -> Keyring:
     )
 
 
-def draft(plan: Plan, keyring: Keyring, past: Past, *, at_once: bool = False, at: datetime) -> Proposal:
-    """Return an unsigned proposal, with a new root only if members, keys or threshold change."""
+def draft(
+    plan: Plan,
+    keyring: Keyring,
+    past: Past,
+    *,
+    at_once: bool = False,
+    renews_root: bool = False,
+    at: datetime,
+) -> Proposal:
+    """Return an unsigned proposal, with a new root if its members, keys or threshold change."""
     signers = signers_of(plan, keyring)
-    root = _draft_root(plan, signers, past.root)
+    root = _draft_root(plan, signers, past.root, renews=renews_root)
     root_payload = None if root is past.root else write_payload(root)
     agents = {
         each.name: keyring.agents[each.name] for each in signers if each.keys and each.name in keyring.agents
@@ -106,7 +114,7 @@ def usual_expiry(at: datetime) -> datetime:
     return datetime.combine((at.astimezone(UTC) + USUAL_LIFE).date(), time(), UTC)
 
 
-def _draft_root(plan: Plan, signers: tuple[Signer, ...], present: Root | None) -> Root:
+def _draft_root(plan: Plan, signers: tuple[Signer, ...], present: Root | None, *, renews: bool) -> Root:
     members = tuple(
         replace(
             each, roles=frozenset({ROOT_ROLE}), keys=tuple(key for key in each.keys if not key.is_passkey)
@@ -115,7 +123,7 @@ def _draft_root(plan: Plan, signers: tuple[Signer, ...], present: Root | None) -
         if each.name in plan.root
     )
     quorum = (Need(role=ROOT_ROLE, threshold=plan.root_threshold, checks=frozenset()),)
-    if present is not None and (present.signers, present.quorum) == (members, quorum):
+    if present is not None and not renews and (present.signers, present.quorum) == (members, quorum):
         return present
     previous = None if present is None else present.digest
     return Root(organisation=plan.organisation, previous=previous, signers=members, quorum=quorum)

@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A root and a policy in words: all that gives anybody power."""
+
+from collections.abc import Iterator
+from typing import TypeAlias
+
+from quorumseal.governance.plan import EVERYONE, witness_owner
+from quorumseal.governance.words import (
+    all_of,
+    calendar_text,
+    key_text,
+    root_text,
+    rule_text,
+    some_of,
+    span_text,
+)
+from quorumseal.kernel.policy import Action, Policy, Root
+from quorumseal.kernel.signers import Signer
+from quorumseal.rules.terms import Terms, terms_of
+from quorumseal.terminal.times import duration_text
+from quorumseal.terminal.words import count_text
+
+Line: TypeAlias = tuple[str, str]
+"""A label and its text."""
+
+
+def describe(root: Root, policy: Policy) -> list[Line]:
+    """Leave out only the expiry, for the caller's headline, and people's keys, which each checks alone."""
+    witnesses = [witness_owner(each.name) for each in policy.log.witnesses]
+    return [
+        ("people", ", ".join(_signer_text(each) for each in policy.signers if not each.machine)),
+        *(("machine", _machine_text(each)) for each in policy.signers if each.machine),
+        *_rules(policy),
+        *_terms(terms_of(policy), policy),
+        *(
+            ("release key", f"{key_text(each.key)} signs {all_of(each.products)}")
+            for each in policy.release_keys
+        ),
+        ("witnesses", f"{some_of(policy.log.threshold, witnesses)} must check the log"),
+        ("root", f"{root_text(root)} can change everything"),
+    ]
+
+
+def list_keys(policy: Policy) -> list[Line]:
+    return [
+        *((each.name, key_text(key)) for each in policy.signers for key in each.keys),
+        *((f"{each.name}'s agent", key_text(each.key)) for each in terms_of(policy).agents),
+        ("the log", f"{key_text(policy.log.key)}, for {policy.log.origin}"),
+        *(("revoked", each.id) for each in policy.revoked_keys),
+    ]
+
+
+def _signer_text(signer: Signer) -> str:
+    roles = ", ".join(sorted(signer.roles - {EVERYONE})) or "no role"
+    keys = "" if len(signer.keys) == 1 else f"; {count_text(len(signer.keys), 'key')}"
+    return f"{signer.name} ({roles}{keys})"
+
+
+def _machine_text(machine: Signer) -> str:
+    """Nobody calls a machine to compare the code, so its key is shown."""
+    return " ".join([_signer_text(machine), *map(key_text, machine.keys)])
+
+
+def _rules(policy: Policy) -> Iterator[Line]:
+    for products in dict.fromkeys(rule.products for rule in policy.rules):
+        yield "products", all_of(products)
+        yield from (
+            (f"  {rule.action}", rule_text(rule)) for rule in policy.rules if rule.products == products
+        )
+
+
+def _terms(terms: Terms, policy: Policy) -> Iterator[Line]:
+    extensions = count_text(terms.max_extensions, "extension")
+    yield "deadline", f"{span_text(terms.deadline)} ({calendar_text(terms.calendar)}); {extensions}"
+    if terms.turns:
+        yield "invited", ", then ".join(terms.turns)
+    if any(rule.action is Action.BREAK_GLASS for rule in policy.rules):
+        veto, report = duration_text(terms.veto_window), duration_text(terms.report_within)
+        yield "emergencies", f"{terms.break_glass_per_quarter} a quarter; {veto} to veto; {report} to report"
+    if terms.drill:
+        yield "drill", "one person has all the keys, so verify refuses its releases"

@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The parts of a policy in words.  Nothing is cut short: whoever is not shown could be anybody."""
+
+from collections.abc import Iterable, Sequence, Set
+from datetime import datetime, time, timedelta
+from typing import Final
+
+from quorumseal.governance.plan import EVERYONE
+from quorumseal.kernel.policy import Root, Rule
+from quorumseal.kernel.quorum import Need, count_seats
+from quorumseal.kernel.signers import Key, load_key
+from quorumseal.rules.calendar import Calendar, WorkingTime
+from quorumseal.terminal.foreign_text import visible
+from quorumseal.terminal.times import day_text, duration_text, time_text
+from quorumseal.terminal.words import count_text, names_text
+
+_WORKING_WEEK: Final = Calendar().days
+
+
+def all_of(names: Iterable[str], joint: str = "and") -> str:
+    listed = sorted(names) if isinstance(names, Set) else list(names)
+    return names_text(listed, joint, limit=len(listed))
+
+
+def fingerprint(key: Key) -> str:
+    """Return what ``ssh-add -l`` and ``join`` show."""
+    loaded = load_key(key)
+    return key.id if loaded is None else loaded.fingerprint
+
+
+def key_text(key: Key) -> str:
+    if load_key(key) is None:
+        return f"{key.id} (unusable: {visible(f'{key.scheme} {key.application}')})"
+    if key.is_passkey:
+        return f"{fingerprint(key)} (passkey at {visible(key.application or '')})"
+    return fingerprint(key) + (" (security key)" if key.application else "")
+
+
+def code_of(policy_digest: str) -> str:
+    """Return what people read to each other.  It is whole: a coordinator could make two halves collide."""
+    digits = policy_digest.partition(":")[2]
+    return " ".join(digits[start : start + 4] for start in range(0, len(digits), 4))
+
+
+def expiry_text(expires: datetime) -> str:
+    return day_text(expires) if expires.time() == time() else time_text(expires)
+
+
+def quorum_text(quorum: Sequence[Need]) -> str:
+    return all_of(map(_need_text, quorum))
+
+
+def _need_text(need: Need) -> str:
+    people = count_text(need.threshold, "person", "people")
+    who = f"any {people}" if need.role == EVERYONE else f"{need.threshold} of {need.role}"
+    return f"{who} (checking {all_of(need.checks)})" if need.checks else who
+
+
+def roles_text(roles: Set[str]) -> str:
+    """Return who has one of these roles."""
+    return all_of(["anybody"] * (EVERYONE in roles) + sorted(roles - {EVERYONE}), "or")
+
+
+def rule_text(rule: Rule) -> str:
+    counts = "and counts" if rule.requester_counts else "and does not count"
+    parts = [
+        f"needs {quorum_text(rule.quorum)}",
+        *([f"lasts {duration_text(rule.lasts)}"] if rule.lasts else []),
+        f"{roles_text(rule.requesters)} may ask, {counts}",
+        *([f"{roles_text(rule.veto)} can veto"] if rule.veto else []),
+        *([f"{all_of(rule.waivable)} may be waived"] if rule.waivable else []),
+    ]
+    return "; ".join(parts)
+
+
+def root_text(root: Root) -> str:
+    """Return ``any 2 of alice, bob and carol``."""
+    return all_of(
+        some_of(need.threshold, [each.name for each in root.signers if need.role in each.roles])
+        for need in root.quorum
+    )
+
+
+def some_of(threshold: int, names: Sequence[str]) -> str:
+    if threshold == len(names):
+        return all_of(names) + (" together" if threshold > 1 else " alone")
+    return f"any {threshold} of {all_of(names)}"
+
+
+def people_text(quorum: Sequence[Need]) -> str:
+    return count_text(count_seats(quorum), "person", "people")
+
+
+def span_text(span: timedelta | WorkingTime) -> str:
+    if isinstance(span, timedelta):
+        return duration_text(span)
+    return count_text(span.count, "business day" if span.in_days else "business hour")
+
+
+def calendar_text(calendar: Calendar) -> str:
+    days = (
+        "Mon-Fri" if calendar.days == _WORKING_WEEK else ", ".join(day[:3].title() for day in calendar.days)
+    )
+    holidays = f", except {all_of(calendar.holidays)}" if calendar.holidays else ""
+    text = f"{days} {calendar.starts}-{calendar.ends} {calendar.zone}{holidays}"
+    return visible(text, limit=len(text))

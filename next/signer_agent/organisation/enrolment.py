@@ -1,0 +1,101 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The first half of ``join``: from an invitation to a home whose keys the coordinator knows."""
+
+import os
+from contextlib import closing
+from pathlib import Path
+from typing import Final
+
+from quorumseal.cli.files import read_bytes, replace_file
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.signers import Key
+from quorumseal.keys.sources import create_key_file, read_public_key
+from quorumseal.rules.proposals import Enrolment
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Screen
+from quorumseal.value import replace
+from quorumseal.wire.invitations import Invitation
+from signer_agent.agent import Agent
+from signer_agent.home.home import AgentSettings, Home
+from signer_agent.organisation.own_keys import KeyChoice, choose_key, sign_enrolment
+
+_CERTIFICATE: Final = "coordinator.pem"
+_ENROLLED: Final = "enrolled"
+"""Names the invitation by which this home has enrolled."""
+
+
+def prepare_home(
+    home: Home, invitation: Invitation, choice: KeyChoice, screen: Screen, *, is_air_gapped: bool, yes: bool
+) -> None:
+    """Make keys and settings.  A home that has them keeps its keys and its root, and only moves."""
+    earlier = home.read_settings() if home.has_joined else None
+    if earlier and (earlier.organisation, earlier.name) != (invitation.organisation, invitation.name):
+        reason = f"{as_word(str(home.folder))} is the home of {earlier.name} of {earlier.organisation}"
+        raise ExplainedError("usage.home", reason, "Name another folder with --home.")
+    certificate, signs = (None, True) if is_air_gapped else _ask_coordinator(invitation, is_new=not earlier)
+    home.make_folder()
+    settings = earlier or AgentSettings(
+        name=invitation.name,
+        organisation=invitation.organisation,
+        coordinator="",
+        agent_key=home.folder / "agent.key",
+    )
+    # The coordinator may have refused the key of an earlier run.
+    chooses_again = (
+        settings.key and (choice.source or choice.is_new) and not os.path.lexists(home.folder / _ENROLLED)
+    )
+    if chooses_again or (signs and earlier is None):
+        source = choose_key(choice, home.folder / "signing.key", screen, yes=yes)
+        settings = replace(settings, key=source, passphrase_file=choice.passphrase_file)
+    if earlier is None and not os.path.lexists(settings.agent_key):
+        create_key_file(str(settings.agent_key), None)
+    home.write_settings(
+        replace(settings, coordinator=invitation.address, certificate=_keep(home, certificate))
+    )
+
+
+def enrol(agent: Agent, invitation: Invitation) -> None:
+    """Tell the coordinator this home's keys, unless this invitation has done that."""
+    settings, voucher = agent.settings, Key.of(invitation.key.public)
+    marker = str(agent.home.folder / _ENROLLED)
+    if os.path.lexists(marker) and read_bytes(marker, MAX_DOCUMENT_BYTES) == voucher.id.encode():
+        return
+    signing = [agent.open_signing_key()] if settings.key else []
+    enrolment = Enrolment(
+        organisation=settings.organisation,
+        name=settings.name,
+        key=Key.of(signing[0].public) if signing else None,
+        agent_key=Key.of(agent.open_agent_key().public),
+        voucher=voucher,
+    )
+    envelope = sign_enrolment(enrolment, [*signing, agent.open_agent_key(), invitation.key])
+    if agent.is_air_gapped:
+        agent.link.enroll(envelope)
+        return
+    from quorumseal.wire.connection import connect
+
+    certificate = read_bytes(str(settings.certificate), MAX_DOCUMENT_BYTES) if settings.certificate else None
+    with closing(connect(settings.coordinator, certificate, settings.organisation, invitation.key)) as link:
+        link.enroll(envelope)
+    replace_file(marker, voucher.id.encode())
+
+
+def own_keys(settings: AgentSettings) -> tuple[Key, ...]:
+    """Return the signing key, if there is one, and then the agent's."""
+    sources = [each for each in (settings.key, str(settings.agent_key)) if each]
+    return tuple(Key.of(read_public_key(source)) for source in sources)
+
+
+def _ask_coordinator(invitation: Invitation, *, is_new: bool) -> tuple[bytes | None, bool]:
+    from quorumseal.wire.connection import fetch_certificate, fetch_needs_signing_key
+
+    certificate = fetch_certificate(invitation)
+    return certificate, is_new and fetch_needs_signing_key(invitation, certificate)
+
+
+def _keep(home: Home, certificate: bytes | None) -> Path | None:
+    if certificate is None:
+        return None
+    replace_file(str(home.folder / _CERTIFICATE), certificate)
+    return home.folder / _CERTIFICATE

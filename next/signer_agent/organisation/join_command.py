@@ -1,0 +1,162 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal join``."""
+
+import sys
+from argparse import ArgumentParser, BooleanOptionalAction, Namespace
+from typing import Final
+
+from quorumseal.cli.dialogue import add_yes_option, ask, can_ask
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.governance.drafts import keyring_of
+from quorumseal.governance.words import code_of, fingerprint, root_text
+from quorumseal.kernel.policy import Action
+from quorumseal.record.marks import Mark
+from quorumseal.rules.state import LogState
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.wire.invitations import Invitation, read_invitation
+from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.home.home import Home
+from signer_agent.organisation.confirmation import Confirmation
+from signer_agent.organisation.enrolment import enrol, own_keys, prepare_home
+from signer_agent.organisation.own_keys import KeyChoice, add_key_options
+from signer_agent.organisation.screens import open_screen
+
+ABOUT: Final = """\
+Join an organisation by the line that its operator gave you.
+
+Founders wait for each other, compare a code, and sign the first policy.
+Whoever comes later compares the code with a colleague. Run again, it goes on
+where it was. With --yes it takes your own SSH key, or else makes a key."""
+
+_PATIENCE_SECONDS: Final = 3600
+_MAX_LINE_CHARS: Final = 4096
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("line", nargs="?", metavar="LINE", help="the invitation; - or nothing reads it")
+    add_key_options(parser)
+    parser.add_argument("--code", help="refuse any policy but the one with this code")
+    parser.add_argument("--no-wait", action="store_true", help="do not wait for the other founders")
+    parser.add_argument("--at-login", action=BooleanOptionalAction, help="start agent run when you log in")
+    add_yes_option(parser)
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    home, screen = Home.find(arguments.home), open_screen(as_json=arguments.json)
+    invitation = _find_invitation(arguments.line, home)
+    if invitation is not None:
+        choice, is_air_gapped = KeyChoice.of(arguments), arguments.out is not None
+        prepare_home(home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=arguments.yes)
+    is_first_time = home.read_trust() is None
+    with open_agent(arguments) as agent:
+        if invitation is not None and (is_first_time or not _is_listed(agent, agent.state)):
+            enrol(agent, invitation)
+        if is_first_time:
+            waits = not (arguments.no_wait or agent.is_air_gapped)
+            confirmation = Confirmation(agent, screen, code=arguments.code, yes=arguments.yes)
+            if not confirmation.run(_PATIENCE_SECONDS if waits else 0):
+                _report_waiting(agent, confirmation, screen, as_json=arguments.json)
+                return Exit.WAITING if waits else Exit.DONE
+        state = agent.sync()
+        if arguments.at_login or (arguments.at_login is None and is_first_time and not arguments.yes):
+            _offer_login(agent, screen, asks=not arguments.at_login)
+        _report_joined(agent, state, screen, as_json=arguments.json)
+    return Exit.DONE
+
+
+def _find_invitation(line: str | None, home: Home) -> Invitation | None:
+    if line is None and home.has_joined:
+        return None
+    if line in (None, "-"):
+        line = ask("Your invitation: ") if can_ask() else sys.stdin.readline(_MAX_LINE_CHARS)
+    return read_invitation(line or "")
+
+
+def _is_listed(agent: Agent, state: LogState) -> bool:
+    return own_keys(agent.settings)[-1] == keyring_of(state.policy).agents.get(agent.settings.name)
+
+
+def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:
+    from signer_agent.service.login import can_start_at_login, start_at_login
+
+    if asks:
+        if agent.is_air_gapped or agent.settings.key is None or not can_ask() or not can_start_at_login():
+            return
+        screen.line("Start your agent when you log in? It checks the log, and approves nothing.")
+        if ask("Enter starts it · no leaves it: ").lower() not in ("", "y", "yes"):
+            return
+    try:
+        screen.say(
+            Mark.FACT, f"Your agent starts when you log in, by {as_word(str(start_at_login(agent.home)))}"
+        )
+    except ExplainedError as refusal:  # joining is done all the same
+        screen.say(Mark.WARNING, f"{refusal}. {refusal.next_step}")
+
+
+def _report_waiting(agent: Agent, confirmation: Confirmation, screen: Screen, *, as_json: bool) -> None:
+    if as_json:
+        print_json({**_own_json(agent), "done": False, "awaited": confirmation.awaited})
+    elif agent.is_air_gapped:
+        screen.say(Mark.WAITING, "Carry the file to a colleague, who sends it by quorumseal submit.")
+        screen.command("Then, with their fetch --log:", agent.home.command("join --from FILE --out FILE"))
+    else:
+        screen.say(Mark.WAITING, f"{agent.settings.organisation} waits for {confirmation.waits_for}.")
+        screen.command("To go on:", agent.home.command("join"))
+
+
+def _report_joined(agent: Agent, state: LogState, screen: Screen, *, as_json: bool) -> None:
+    settings, home, is_listed = agent.settings, agent.home, _is_listed(agent, state)
+    if as_json:
+        trust, code = str(home.trust_file), code_of(state.policy.digest)
+        print_json({**_own_json(agent), "done": True, "listed": is_listed, "trust": trust, "code": code})
+    elif settings.key is None:
+        screen.say(Mark.PROVED, f"You have joined {settings.organisation}, to read its log.")
+        screen.command("To check it:", home.command("audit check"))
+    elif is_listed:
+        _draw_consumers_lines(agent, state, screen)
+    else:
+        _draw_newcomer(agent, state, screen)
+
+
+def _draw_consumers_lines(agent: Agent, state: LogState, screen: Screen) -> None:
+    product = min(
+        each for rule in state.policy.rules if rule.action is Action.RELEASE for each in rule.products
+    )
+    screen.say(
+        Mark.PROVED, f"{state.root.organisation} is founded, and you are in it as {agent.settings.name}."
+    )
+    screen.command("Give consumers this file, never by a mirror:", as_word(str(agent.home.trust_file)))
+    screen.command(
+        "They run:", f"quorumseal verify FILE --trust trust.json --product {product} --version 1.0"
+    )
+    screen.command("To ask for a release:", agent.home.command(f"start {product}@1.0 FILE"))
+
+
+def _draw_newcomer(agent: Agent, state: LogState, screen: Screen) -> None:
+    name, keyring = agent.settings.name, keyring_of(state.policy)
+    screen.say(
+        Mark.WAITING,
+        f"You have joined {state.root.organisation}. Your keys count once the policy lists them.",
+    )
+    screen.line(f"That takes {root_text(state.root)}. Read these to them:")
+    screen.facts(zip(("your key", "your agent"), map(fingerprint, own_keys(agent.settings)), strict=True))
+    if name not in keyring.signing:
+        first = f"edit --add {name}=ROLE"
+    elif not keyring.signing[name] or state.blocked & {key.id for key in keyring.keys_of(name)}:
+        first = "sign"
+    else:
+        first = f"edit --add {name}"
+    screen.command("The first of them runs:", f"quorumseal policy {first}")
+
+
+def _own_json(agent: Agent) -> dict[str, object]:
+    *signing, agent_key = map(fingerprint, own_keys(agent.settings))
+    return {
+        "organisation": agent.settings.organisation,
+        "name": agent.settings.name,
+        "home": str(agent.home.folder),
+        "key": signing[0] if signing else None,
+        "agent_key": agent_key,
+    }

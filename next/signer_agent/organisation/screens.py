@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the screens of this folder have in common."""
+
+import sys
+from collections.abc import Iterable
+from datetime import datetime
+
+from quorumseal.governance.advice import advise, cost_of_lost_key
+from quorumseal.governance.description import describe
+from quorumseal.governance.words import code_of
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.record.marks import Mark
+from quorumseal.terminal.layout import GAP
+from quorumseal.terminal.screen import Screen
+
+
+def open_screen(*, as_json: bool) -> Screen:
+    """With ``--json``, what people must see goes to standard error."""
+    return Screen(sys.stderr if as_json else sys.stdout)
+
+
+def draw_policy(screen: Screen, root: Root, policy: Policy, *, at: datetime) -> None:
+    screen.facts([*describe(root, policy), ("a lost key", cost_of_lost_key(root))])
+    draw_marked(screen, Mark.WARNING, advise(root, policy, at=at))
+
+
+def draw_marked(screen: Screen, mark: Mark, sentences: Iterable[str]) -> None:
+    for sentence in sentences:
+        screen.say(mark, sentence, indent=GAP)
+
+
+def draw_code(screen: Screen, heading: str, policy: Policy) -> None:
+    groups = code_of(policy.digest).split()
+    half = len(groups) // 2
+    screen.line(heading)
+    screen.add(" ".join(groups[:half]), indent=GAP)
+    screen.add(" ".join(groups[half:]), indent=GAP)
