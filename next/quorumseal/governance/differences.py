@@ -1,0 +1,218 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The difference between two policies in words.  Signers read it before, and auditors afterwards.
+
+Something weakens if it may let a release pass that would not have passed, or gives anybody more say.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Set
+from datetime import timedelta
+from typing import Final
+
+from quorumseal.governance.plan import EVERYONE, witness_owner
+from quorumseal.governance.words import (
+    all_of,
+    calendar_text,
+    expiry_text,
+    key_text,
+    root_text,
+    rule_text,
+    some_of,
+    span_text,
+)
+from quorumseal.kernel.policy import Action, Policy, Root, Rule
+from quorumseal.kernel.quorum import Need
+from quorumseal.kernel.signers import Key, Roster, Signer
+from quorumseal.rules.terms import Terms, terms_of
+from quorumseal.terminal.times import duration_text
+from quorumseal.value import Value, replace
+
+
+class Difference(Value, kw_only=False):
+    """One line of it."""
+
+    about: str
+    text: str
+    weakens: bool = False
+
+
+_TERMS: Final[dict[str, Callable[[Terms], str]]] = {
+    "deadline": lambda terms: span_text(terms.deadline),
+    "business time": lambda terms: calendar_text(terms.calendar),
+    "extensions": lambda terms: str(terms.max_extensions),
+    "invited in turn": lambda terms: ", ".join(terms.turns) or "none",
+    "time to veto": lambda terms: duration_text(terms.veto_window),
+    "time to report": lambda terms: duration_text(terms.report_within),
+    "emergencies": lambda terms: f"{terms.break_glass_per_quarter} a quarter",
+    "drill": lambda terms: "yes" if terms.drill else "no",
+}
+
+
+def compare_policies(old_root: Root, old: Policy, new_root: Root, new: Policy) -> tuple[Difference, ...]:
+    """Return all that changes, but for what every policy says anew: its past, and ``at_once``."""
+    return (
+        *_signers(old, new),
+        *_keys(old, new),
+        *_root(old_root, old, new_root, new),
+        *_rules(old, new),
+        *_log(old, new),
+        *_release_keys(old, new),
+        *_terms(terms_of(old), terms_of(new)),
+        *_changed("holds until", expiry_text(old.expires), expiry_text(new.expires)),
+    )
+
+
+def _changed(about: str, was: str, now: str, *, weakens: bool = False) -> Iterator[Difference]:
+    if was != now:
+        yield Difference(about, f"{now} (was: {was})", weakens)
+
+
+def _signers(old: Policy, new: Policy) -> Iterator[Difference]:
+    before, after = ({each.name: each for each in policy.signers} for policy in (old, new))
+    vetoing = {role for rule in new.rules for role in rule.veto}
+    for name in sorted(before.keys() | after.keys()):
+        if name not in after:
+            yield Difference(name, "leaves")
+        elif name not in before:
+            yield Difference(name, f"joins as {_standing(after[name])}", weakens=True)
+        else:
+            was, now = before[name], after[name]
+            weakens = was.machine != now.machine or bool(
+                now.roles - was.roles or (was.roles - now.roles) & vetoing
+            )
+            yield from _changed(name, _standing(was), _standing(now), weakens=weakens)
+
+
+def _standing(signer: Signer) -> str:
+    usual = set() if signer.machine else {EVERYONE}
+    roles = all_of(signer.roles - usual) if signer.roles - usual else "no role"
+    outside = "" if usual <= signer.roles else f", not in {EVERYONE}"
+    return f"a {'machine' if signer.machine else 'person'} in {roles}{outside}"
+
+
+def _keys(old: Policy, new: Policy) -> Iterator[Difference]:
+    before, after = _held(old), _held(new)
+    was, now = ({each.id: each.good_until for each in policy.revoked_keys} for policy in (old, new))
+    for name, kind, key in _sorted(before ^ after):
+        if (name, kind, key) in after:
+            yield Difference(name, f"new {kind} {key_text(key)}", weakens=True)
+        else:
+            yield Difference(name, f"{kind} {'revoked' if key.id in now else 'removed'}: {key_text(key)}")
+    said = {key.id for _, _, key in before - after}
+    for key_id in sorted(was.keys() | now.keys()):
+        if key_id not in now:
+            yield Difference("revoked key", f"{key_id} counts again for all that it signed", weakens=True)
+        elif key_id in was and was[key_id] != now[key_id]:
+            yield Difference("revoked key", f"{key_id} counts up to another release")
+        elif key_id not in was and key_id not in said:
+            yield Difference("revoked key", key_id)
+
+
+def _held(policy: Policy) -> set[tuple[str, str, Key]]:
+    agents = {(each.name, "agent", each.key) for each in terms_of(policy).agents}
+    witnesses = {(witness_owner(each.name), "agent", each.key) for each in policy.log.witnesses}
+    return _signing(policy) | agents | {(name, "witness key", key) for name, _, key in witnesses - agents}
+
+
+def _signing(roster: Roster) -> set[tuple[str, str, Key]]:
+    return {(each.name, "key", key) for each in roster.signers for key in each.keys}
+
+
+def _sorted(held: Set[tuple[str, str, Key]]) -> list[tuple[str, str, Key]]:
+    return sorted(held, key=lambda each: (each[0], each[1] != "key", key_text(each[2])))
+
+
+def _root(old_root: Root, old: Policy, new_root: Root, new: Policy) -> Iterator[Difference]:
+    if new_root == old_root:
+        return
+    yield from _changed("organisation", old_root.organisation, new_root.organisation, weakens=True)
+    was, now = root_text(old_root), root_text(new_root)
+    if was == now:
+        yield Difference("root", f"is renewed; still {now}")
+    gains = not _memberships(new_root) <= _memberships(old_root)
+    yield from _changed("root", was, now, weakens=gains or _asks_less(old_root.quorum, new_root.quorum))
+    for name, _, key in _sorted(_signing(new_root) - _signing(old_root) - _signing(new)):
+        yield Difference("root", f"new key of {name}, for the root alone: {key_text(key)}", weakens=True)
+    for name, _, key in _sorted(_signing(old_root) - _signing(new_root) - (_signing(old) - _signing(new))):
+        if any(each.name == name for each in new_root.signers):
+            yield Difference("root", f"no longer has a key of {name}: {key_text(key)}")
+
+
+def _memberships(root: Root) -> set[tuple[str, str]]:
+    return {(each.name, role) for each in root.signers for role in each.roles}
+
+
+def _asks_less(old: Iterable[Need], new: Iterable[Need]) -> bool:
+    now = {need.role: need for need in new}
+    return any(
+        was.role not in now
+        or now[was.role].threshold < was.threshold
+        or not was.checks <= now[was.role].checks
+        for was in old
+    )
+
+
+def _rules(old: Policy, new: Policy) -> Iterator[Difference]:
+    """Follow each product, so that none moves to a weaker rule unsaid."""
+    before, after = _by_product(old), _by_product(new)
+    together: dict[tuple[Action, Rule | None, Rule | None], list[str]] = defaultdict(list)
+    for action, product in dict.fromkeys([*after, *before]):
+        together[action, before.get((action, product)), after.get((action, product))].append(product)
+    for (action, was, now), products in together.items():
+        before_text, now_text = ("has no rule" if rule is None else rule_text(rule) for rule in (was, now))
+        if before_text != now_text:
+            text = f"of {all_of(products)} {now_text} (was: {before_text})"
+            yield Difference(str(action), text, _is_weaker(action, was, now))
+
+
+def _by_product(policy: Policy) -> dict[tuple[Action, str], Rule]:
+    bare = ((rule.products, replace(rule, products=frozenset())) for rule in policy.rules)
+    return {(rule.action, product): rule for products, rule in bare for product in sorted(products)}
+
+
+def _is_weaker(action: Action, was: Rule | None, now: Rule | None) -> bool:
+    if was is None or now is None:
+        return was is None or not action.releases
+    return (
+        _asks_less(was.quorum, now.quorum)
+        or now.requester_counts > was.requester_counts
+        or now.requesters != was.requesters  # with fewer, a machine that could ask gets a seat (C4)
+        or not was.veto <= now.veto
+        or not now.waivable <= was.waivable
+        or (now.lasts or timedelta(0)) > (was.lasts or timedelta(0))
+    )
+
+
+def _log(old: Policy, new: Policy) -> Iterator[Difference]:
+    was, now = old.log, new.log
+    yield from _changed("log", now=now.origin, was=was.origin, weakens=True)
+    yield from _changed("log's key", key_text(was.key), key_text(now.key))
+    before, after = ([each.name for each in log.witnesses] for log in (was, now))
+    before_text, now_text = (
+        some_of(log.threshold, [witness_owner(each.name) for each in log.witnesses]) for log in (was, now)
+    )
+    weakens = now.threshold < was.threshold or not set(after) <= set(before)
+    yield from _changed("witnesses", before_text, now_text, weakens=weakens)
+
+
+def _release_keys(old: Policy, new: Policy) -> Iterator[Difference]:
+    before, after = ({each.key: each.products for each in policy.release_keys} for policy in (old, new))
+    for key in sorted(before.keys() | after.keys(), key=key_text):
+        was, now = before.get(key), after.get(key)
+        if now is None:
+            yield Difference("release key", f"removed: {key_text(key)}")
+        elif was != now:
+            text = f"{key_text(key)} signs {all_of(now) if now else 'nothing'}"
+            yield Difference("release key", text, weakens=was is None or not now <= was)
+
+
+def _terms(was: Terms, now: Terms) -> Iterator[Difference]:
+    weaker = {
+        "extensions": now.max_extensions > was.max_extensions,
+        "time to veto": now.veto_window < was.veto_window,
+        "time to report": now.report_within > was.report_within,
+        "emergencies": now.break_glass_per_quarter > was.break_glass_per_quarter,
+        "drill": was.drill,
+    }
+    for about, text_of in _TERMS.items():
+        yield from _changed(about, text_of(was), text_of(now), weakens=weaker.get(about, False))
