@@ -1,78 +1,292 @@
 # SPDX-License-Identifier: Apache-2.0
 """An agent at work: its home, its replica, and its link to the coordinator.  Every command has one."""
 
+import sys
 from argparse import ArgumentParser, Namespace
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import suppress
+from datetime import UTC, datetime
+from functools import cached_property
+from typing import Final, Self
 
+from quorumseal.cli.files import read_bytes
+from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Rejection
+from quorumseal.kernel.trust import Trust
+from quorumseal.keys.sources import open_plain_key, read_public_key, unlock_key
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.record.record import Record
+from quorumseal.record.marks import Mark
+from quorumseal.record.record import Record, digests_to_read, make_record
+from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.cases import cases_of
 from quorumseal.rules.history import History
 from quorumseal.rules.state import LogState
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.times import time_text
 from quorumseal.wire.link import Link
 from quorumseal.wire.parcels import Item
-from signer_agent.home.home import AgentSettings, Home
+from signer_agent.home.home import Home
+from signer_agent.parcel_link import ParcelLink
+from signer_agent.replica import troubles
+from signer_agent.replica.attachments import all_attachments, fetch_attachments, find_attachments
+from signer_agent.replica.database import ReplicaFile
+from signer_agent.replica.intake import Membership, read_log
+from signer_agent.replica.journal import Journal, KeptStatement
+from signer_agent.replica.replica import Replica
+from signer_agent.replica.witness import cosign_head
+
+_MAX_CERTIFICATE_BYTES: Final = 1 << 20
 
 
 class Agent:
-    """What a command knows is what the replica has verified."""
+    """What a command knows is what the replica has verified.  One thread uses it."""
 
-    home: Home
-    settings: AgentSettings
-    link: Link
-    history: History
-    """The replica."""
-    is_air_gapped: bool
-    """What it sends goes into the file of ``--out``, and does not arrive while it runs."""
+    def __init__(self, home: Home, link: Link | None = None) -> None:
+        self.home, self.settings = home, home.read_settings()
+        self.replica = Replica(ReplicaFile(home))
+        self.history: History = self.replica
+        self.journal = Journal(self.replica, self.warn)
+        self.is_air_gapped = isinstance(link, ParcelLink)
+        """What it sends goes into the file of ``--out``, and does not arrive while it runs."""
+        self.stale: ExplainedError | None = None
+        """Why ``sync_if_possible`` could not read what is new."""
+        self._link = link
+        self._opened: dict[str, PrivateKey] = {}
+        self._warned: set[str] = set()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        if self._link is not None:
+            self._link.close()
+        self.replica.file.close()
+
+    @property
+    def link(self) -> Link:
+        if self._link is None:
+            from quorumseal.wire.connection import connect
+
+            settings, file = self.settings, self.settings.certificate
+            certificate = read_bytes(str(file), _MAX_CERTIFICATE_BYTES) if file else None
+            self._link = connect(settings.coordinator, certificate, settings.organisation, self._agent_key)
+        return self._link
+
+    @property
+    def trust(self) -> Trust:
+        trust = self.home.read_trust()
+        if trust is None:
+            reason = f"You have not finished joining {self.settings.organisation}"
+            raise ExplainedError("home.unconfirmed", reason, f"Go on: {self.home.command('join')}")
+        return trust
 
     @property
     def state(self) -> LogState:
-        """As of the last ``sync``, of this process or another."""
-        raise NotImplementedError
+        """As of the last ``sync`` of this agent; before the first, as the replica has it."""
+        state = self.replica.state or self._refresh()
+        if state is None:
+            reason = "This machine has not read the log yet"
+            raise ExplainedError("home.empty", reason, f"Read it: {self.home.command('list')}")
+        return state
+
+    def warn(self, text: str) -> None:
+        """Say something once, beside the command's own answer."""
+        if text not in self._warned:
+            self._warned.add(text)
+            Screen(sys.stderr).say(Mark.WARNING, text)
+
+    # Reading.
 
     def sync(self, *, wait_seconds: float = 0) -> LogState:
         """Read what is new, send again what has not arrived, and cosign if that helps."""
-        raise NotImplementedError
+        _ = self.trust
+        self._read(wait_seconds)
+        self.stale = None
+        if isinstance(self._link, ParcelLink) and self._link.out is None:
+            return self.state
+        if self.journal.send_again(self.state, self.link, at=datetime.now(UTC)) and not self.is_air_gapped:
+            self._read()
+        self._cosign()
+        if not self.is_air_gapped:
+            self.journal.warn_of_unarrived(self.state)
+        return self.state
 
-    def read_unconfirmed(self) -> LogState | None:
-        """Read the log without a pinned root, and cosign nothing: for ``join``.  None before the founding."""
-        raise NotImplementedError
+    def sync_if_possible(self) -> LogState:
+        """Like ``sync``; but where that fails, say so and return what the replica has."""
+        try:
+            return self.sync()
+        except Refusal as refusal:
+            if refusal.code.startswith(("usage.", "parcel.", "home.unconfirmed")) or self._refresh() is None:
+                raise
+            self.stale = troubles.explain(refusal)
+        self.warn(f"{self.stale.reason}. {self.stale.next_step}")
+        self.warn(f"This machine knows the log only up to {time_text(self.state.ledger.at)}.")
+        self.journal.warn_of_unarrived(self.state)
+        return self.state
 
-    def send(self, envelope: Envelope, attachments: Sequence[Attachment]) -> LogState:
-        """Keep a statement, send it, and return a state in which it stands; refuse otherwise."""
-        raise NotImplementedError
+    def read_unconfirmed(self, *, wait_seconds: float = 0) -> LogState | None:
+        """Read the log, also without a pinned root, and cosign nothing.  None before the founding."""
+        self._read(wait_seconds)
+        return self.replica.state
+
+    def _read(self, wait_seconds: float = 0) -> None:
+        had = self.replica.state
+        if self._refresh() is not had and had is not None:
+            wait_seconds = 0  # another process has read what the caller waits for
+        try:
+            read_log(self.replica, self.link, self._membership(), wait_seconds)
+        except ExplainedError as refusal:
+            if self.is_air_gapped and refusal.code == "log.behind":
+                return  # a parcel is always from the past
+            if not self.is_air_gapped and refusal.code in ("log.behind", "log.fork"):
+                # An honest coordinator stops writing when it sees a checkpoint of its own that it lacks.
+                with suppress(Refusal):
+                    self.link.cosign(self.replica.logs()[-1].checkpoint)
+            raise
+
+    def _refresh(self) -> LogState | None:
+        state = self.replica.refresh()
+        if state is not None and not self._membership().fits(state):
+            raise troubles.foreign_replica(self.home)
+        return state
+
+    def _membership(self) -> Membership:
+        trust = self.home.read_trust()
+        return Membership(organisation=self.settings.organisation, pinned=trust.root if trust else None)
+
+    def _cosign(self) -> None:
+        note = cosign_head(self.replica, self._agent_key, at=datetime.now(UTC))
+        if note is None:
+            return
+        try:
+            self.link.cosign(note)
+            if not self.is_air_gapped:
+                self._read()
+        except Refusal as refusal:
+            if self.replica.is_forked:
+                raise
+            self.warn(f"Your agent's cosignature may not have arrived. {troubles.explain(refusal).reason}.")
 
     def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         """Return those that the replica has, or can get."""
-        raise NotImplementedError
+        found = find_attachments(self.replica.file, digests)
+        if (missing := set(digests) - set(found)) and self.stale is None:
+            found |= fetch_attachments(self.replica.file, self.link, missing)
+        return found
 
     def record(self, product: str, version: str) -> Record:
-        raise NotImplementedError
-
-    def listed_key(self) -> Key:
-        """Return the signing key that the policy lists for this signer, without opening it."""
-        raise NotImplementedError
-
-    def open_signing_key(self) -> PrivateKey:
-        """Open that key, once for each process; before the policy lists one, the key of the settings."""
-        raise NotImplementedError
-
-    def open_agent_key(self) -> PrivateKey:
-        raise NotImplementedError
+        state, cases = self.state, cases_of(self.history, product, version)
+        if not cases:
+            reason = f"Nobody has asked for {product} {version}"
+            raise ExplainedError("release.unknown", reason, f"See what there is: {self.home.command('list')}")
+        attachments = self.attachments(digests_to_read(cases))
+        return make_record(cases, state, self.history, attachments, at=datetime.now(UTC))
 
     def copy(self) -> Iterator[Item]:
         """Yield the replica as a parcel's items: all logs, the attachments, and proofs of forks."""
-        raise NotImplementedError
+        _ = self.state
+        yield from self.replica.pages()
+        yield from all_attachments(self.replica.file)
+        yield from self.replica.forks()
+
+    # Sending.
+
+    def send(self, envelope: Envelope, attachments: Sequence[Attachment]) -> LogState:
+        """Keep a statement, send it, and return a state in which it stands; refuse otherwise."""
+        _ = self.trust, self.state
+        if self.replica.is_forked:
+            raise troubles.forked(self.home)
+        kept = self.journal.keep(envelope, attachments)
+        try:
+            self.journal.send(kept, self.link)
+            if self.is_air_gapped:
+                return self.state
+            self._read()
+        except Refusal as refusal:
+            raise self._explain_unsent(kept, troubles.explain(refusal)) from None
+        if kept in self.journal.unarrived():
+            raise self._explain_unsent(kept, troubles.withheld())
+        self._cosign()
+        return self.state
+
+    def _explain_unsent(self, kept: KeptStatement, refusal: ExplainedError) -> ExplainedError:
+        if kept in self.journal.unarrived():
+            refusal.lead = f"Your {self.journal.describe(kept)} has not arrived"
+            refusal.warnings = (f"It is kept, and your next command sends it: {self.home.command('list')}",)
+            if isinstance(kept.statement, Rejection):
+                refusal.warnings = (
+                    "Your no does NOT count. Tell your colleagues yourself.",
+                    *refusal.warnings,
+                )
+        return refusal
+
+    # Keys.
+
+    def listed_key(self) -> Key:
+        """Return the signing key that the policy lists for this signer, without opening it."""
+        if listed := self._find_listed(self.state):
+            return listed[1]
+        reason = f"The policy lists no key of this machine for {self.settings.name}"
+        next_step = f"See who may sign, and what is proposed: {self.home.command('policy show')}"
+        raise ExplainedError("key.unlisted", reason, next_step)
+
+    def open_signing_key(self) -> PrivateKey:
+        """Open that key, once for each process; before the policy lists one, the key of the settings."""
+        if isinstance(self._link, ParcelLink):
+            self._link.read_out()
+        state = self.replica.state or self._refresh()
+        listed = self._find_listed(state) if state else None
+        source = listed[0] if listed else self.settings.key
+        if source is None:
+            reason = f"{self.settings.name} joined to read, and has no key to sign with"
+            raise ExplainedError("key.unlisted", reason, "Ask the operator for a signer's invitation.")
+        if source not in self._opened:
+            self._opened[source] = unlock_key(source, self.settings.passphrase_file)
+        return self._opened[source]
+
+    def _find_listed(self, state: LogState) -> tuple[str, Key] | None:
+        """``next_key`` takes over once it is listed.  A missing key matters only if no other is listed."""
+        listed = [
+            key for each in state.policy.signers if each.name == self.settings.name for key in each.keys
+        ]
+        failure = None
+        for source in filter(None, (self.settings.next_key, self.settings.key)):
+            try:
+                if (key := Key.of(read_public_key(source))) in listed:
+                    return source, key
+            except ExplainedError as refusal:
+                failure = failure or refusal
+        if failure is not None:
+            raise failure
+        return None
+
+    def open_agent_key(self) -> PrivateKey:
+        return self._agent_key
+
+    @cached_property
+    def _agent_key(self) -> PrivateKey:
+        return open_plain_key(self.settings.agent_key)
+
+
+def add_home_option(parser: ArgumentParser) -> None:
+    parser.add_argument("--home", metavar="DIR", help="your agent's folder (default: ~/.quorumseal)")
 
 
 def add_agent_options(parser: ArgumentParser) -> None:
     """Add ``--home``, and for air-gapped signers ``--from FILE`` and ``--out FILE``."""
-    raise NotImplementedError
+    add_home_option(parser)
+    parser.add_argument("--from", dest="source", metavar="FILE", help="air-gapped: a file of fetch --log")
+    parser.add_argument("--out", metavar="FILE", help="air-gapped: add what you sign to this file")
 
 
-def open_agent(arguments: Namespace) -> AbstractContextManager[Agent]:
+def open_agent(arguments: Namespace) -> Agent:
     """Open the agent that these options name.  Nothing is read from the coordinator yet."""
-    raise NotImplementedError
+    is_air_gapped = arguments.source is not None or arguments.out is not None
+    link = ParcelLink(arguments.source, arguments.out) if is_air_gapped else None
+    return Agent(Home.find(arguments.home), link)

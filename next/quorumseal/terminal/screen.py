@@ -97,6 +97,11 @@ def count_meter(doing: str) -> Progress:
     return _meter(lambda done, total: f"{doing}: {done:,} of {total:,}")
 
 
+def megabyte_meter(doing: str) -> Progress:
+    """Return the same for bytes whose total is only a limit."""
+    return _meter(lambda done, _limit: f"{doing}: {done / 1e6:,.0f} MB")
+
+
 def _meter(word: Callable[[int, int], str]) -> Progress:
     if not sys.stderr.isatty() or os.environ.get("TERM") == "dumb":
         return no_progress

@@ -171,5 +171,8 @@ def _read_item(fields: Fields) -> Item:
 
 
 def _read_hashes(fields: Fields, name: str) -> tuple[bytes, ...]:
-    data = decode_base64(fields.text(name))
+    return split_hashes(decode_base64(fields.text(name)))
+
+
+def split_hashes(data: bytes) -> tuple[bytes, ...]:
     return tuple(data[start : start + HASH_SIZE] for start in range(0, len(data), HASH_SIZE))

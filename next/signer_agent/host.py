@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The agent as add-ons see it: ``quorumseal.seams.host`` says what it offers."""
+
+import threading
+from argparse import Namespace
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from functools import partial
+from pathlib import Path
+
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.history import History
+from quorumseal.rules.state import LogState
+from quorumseal.seams.host import AgentHost
+from quorumseal.wire.parcels import Item
+from signer_agent.agent import Agent, add_agent_options, open_agent
+
+add_host_options = add_agent_options
+
+
+class HostingAgent:
+    """Each thread gets an agent of its own, as each process does; they share only the home."""
+
+    def __init__(self, open_one: Callable[[], Agent]) -> None:
+        self._open_one = open_one
+        self._agents: dict[threading.Thread, Agent] = {}
+
+    @property
+    def _agent(self) -> Agent:
+        thread = threading.current_thread()
+        if thread not in self._agents:
+            self._agents[thread] = self._open_one()
+        return self._agents[thread]
+
+    @property
+    def settings_file(self) -> Path:
+        return self._agent.home.settings_file
+
+    @property
+    def pinned(self) -> str:
+        return self._agent.trust.root
+
+    @contextmanager
+    def log(self, *, wait_seconds: float = 0) -> Iterator[tuple[LogState, History]]:
+        yield self._agent.sync(wait_seconds=wait_seconds), self._agent.history
+
+    def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        return self._agent.attachments(digests)
+
+    def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
+        self._agent.send(envelope, attachments)
+
+    def copy(self) -> Iterator[Item]:
+        return self._agent.copy()
+
+    def close(self) -> None:
+        """Close the agents of this thread, and of those that have ended."""
+        for thread, agent in list(self._agents.items()):
+            if thread is threading.current_thread() or not thread.is_alive():
+                agent.close()
+
+
+@contextmanager
+def open_host(arguments: Namespace) -> Iterator[AgentHost]:
+    with closing(HostingAgent(partial(open_agent, arguments))) as host:
+        yield host

@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a connected agent does with parcels: it writes a copy of the log, and delivers what comes back."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import chain
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.statements import Statement
+from quorumseal.refusal import Refusal
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.notes import attachments_of
+from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.step import has_arrived
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.value import Value
+from quorumseal.wire.parcels import Cosigned, Item, SignedItem, read_parcel, write_parcel
+from signer_agent.agent import Agent
+from signer_agent.replica.journal import describe_statement, read_statement
+from signer_agent.replica.troubles import withheld
+
+
+class Delivery(Value):
+    """What became of one item."""
+
+    what: str
+    """Safe to show, such as ``alice's approval of widget 1.0``."""
+    statement: Statement | None = None
+    refusal: Refusal | None = None
+    """None if a statement stands in the log, or if the coordinator took anything else."""
+
+
+def write_copy(agent: Agent, path: str) -> None:
+    """Write all that an air-gapped signer, an auditor or a restore needs; ``agent.stale`` may be set."""
+    state, pending = agent.sync_if_possible(), list[Item]()
+    for case in state.open.values():
+        for statement in (case.request, *(each.decision for each in case.ceremony.decisions)):
+            agent.attachments(attachments_of(statement))
+    if agent.stale is None or agent.stale.code != "coordinator.unreachable":
+        with suppress(Refusal):
+            found = agent.link.get_pending()
+            pending += [
+                *found.proposals,
+                *(SignedItem(envelope=e, is_enrolment=True) for e in found.enrolments),
+            ]
+    write_parcel(path, chain(agent.copy(), pending))
+
+
+def deliver_parcel(agent: Agent, path: str) -> list[Delivery]:
+    """Send what an air-gapped signer wrote with ``--out``.  Doing so again is harmless."""
+    agent.sync()
+    for _ in _read_deliverable(path):
+        pass  # nothing of a damaged file is sent: its end may have been a rejection
+    sent = [(item, _send(agent, item, attachments)) for item, attachments in _read_deliverable(path)]
+    agent.sync()
+    return [_judge(agent, item, refusal) for item, refusal in sent]
+
+
+def _read_deliverable(path: str) -> Iterator[tuple[SignedItem | Cosigned | Proposal, list[Attachment]]]:
+    """Yield each item with the attachments that stand before it."""
+    attachments: list[Attachment] = []
+    for item in read_parcel(path):
+        if isinstance(item, Attachment):
+            attachments.append(item)
+        elif isinstance(item, SignedItem | Cosigned | Proposal):
+            yield item, attachments
+            attachments = []
+        else:
+            reason = f"{as_word(path)} is a copy of the log, and nothing to send"
+            raise ExplainedError("usage.arguments", reason, "Name the file that --out has written.")
+
+
+def _send(
+    agent: Agent, item: SignedItem | Cosigned | Proposal, attachments: Sequence[Attachment]
+) -> Refusal | None:
+    try:
+        if isinstance(item, Cosigned):
+            agent.link.cosign(item.note)
+        elif isinstance(item, Proposal):
+            agent.link.put_proposal(item)
+        elif item.is_enrolment:
+            agent.link.enroll(item.envelope)
+        else:
+            agent.link.submit(item.envelope, attachments)
+    except Refusal as refusal:
+        if refusal.code == "coordinator.unreachable":
+            raise
+        return refusal
+    return None
+
+
+def _judge(agent: Agent, item: SignedItem | Cosigned | Proposal, refusal: Refusal | None) -> Delivery:
+    if not isinstance(item, SignedItem):
+        return Delivery(what="a cosignature" if isinstance(item, Cosigned) else "a proposal", refusal=refusal)
+    if item.is_enrolment:
+        return Delivery(what="a new key", refusal=refusal)
+    try:
+        statement = read_statement(item.envelope)
+    except Refusal as unreadable:
+        return Delivery(what="a statement", refusal=unreadable)
+    what = f"{statement.signer}'s {describe_statement(statement, agent.history)}"
+    if has_arrived(item.envelope, agent.history):
+        return Delivery(what=what, statement=statement)
+    return Delivery(what=what, statement=statement, refusal=refusal or withheld())

@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The attachments that this agent has sent or seen.  One counts only under the digest of its bytes."""
+
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import suppress
+from typing import Final
+
+from quorumseal.refusal import Refusal
+from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, Attachment
+from quorumseal.wire.link import Link
+from signer_agent.replica.database import ReplicaFile
+
+MAX_FETCHED_BYTES: Final = 4 * MAX_ATTACHED_BYTES
+"""For one question of a command, whatever a member and the coordinator have attached together."""
+_DIGESTS_AT_ONCE: Final = 50
+
+
+def find_attachments(file: ReplicaFile, digests: Collection[str]) -> dict[str, Attachment]:
+    query = "SELECT data FROM attachments WHERE digest = ?"
+    kept = (Attachment(data=data) for digest in digests for (data,) in file.run(query, digest))
+    return {digest: each for each in kept if (digest := each.digest) in digests}
+
+
+def keep_attachments(file: ReplicaFile, attachments: Iterable[Attachment]) -> None:
+    for each in attachments:
+        file.run("INSERT OR REPLACE INTO attachments VALUES (?, ?)", each.digest, each.data)
+
+
+def fetch_attachments(file: ReplicaFile, link: Link, digests: Collection[str]) -> dict[str, Attachment]:
+    """Return and keep those that can be had.  Screens say what is missing, so nothing is refused here."""
+    wanted, found, size = sorted(digests), dict[str, Attachment](), 0
+    with suppress(Refusal):
+        while wanted and size < MAX_FETCHED_BYTES:
+            asked, wanted = wanted[:_DIGESTS_AT_ONCE], wanted[_DIGESTS_AT_ONCE:]
+            sent = link.get_attachments(asked).values()
+            found |= {digest: each for each in sent if (digest := each.digest) in asked}
+            size += sum(len(each.data) for each in sent)
+    if found:
+        with suppress(Refusal), file.writing():
+            keep_attachments(file, found.values())
+    return found
+
+
+def all_attachments(file: ReplicaFile) -> Iterator[Attachment]:
+    for (digest,) in file.run("SELECT digest FROM attachments"):
+        yield from find_attachments(file, [digest]).values()

@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What this agent has signed, until it stands in its own ceremony in the replica, or cannot matter.
+
+The coordinator's acknowledgement counts for nothing.  Its refusal ends any statement but a rejection: that
+is sent for as long as its request is open, since silence about a no is what a hostile coordinator wants.
+"""
+
+from collections.abc import Callable, Sequence
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject, read_payload_about
+from quorumseal.kernel.statements import MAX_OPEN_TIME, Approval, Decision, Rejection, Request, Statement
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.strict_json.document import canonical_json, read_json
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.refusal import Refusal
+from quorumseal.rules.admission import admit
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.cases import cases_of, load_case
+from quorumseal.rules.history import History
+from quorumseal.rules.notes import Block, Extension, Reminder, Report, attachments_of
+from quorumseal.rules.state import LogState
+from quorumseal.rules.step import has_arrived
+from quorumseal.value import Value
+from quorumseal.wire.link import Link
+from signer_agent.replica.attachments import find_attachments, keep_attachments
+from signer_agent.replica.replica import Replica
+from signer_agent.replica.troubles import damaged, is_passing
+
+_MAX_ALARM_TIME: Final = timedelta(days=7)
+"""For so long, every command says that something was approved without a rejection of this agent."""
+
+
+class KeptStatement(Value):
+    """A statement of the journal."""
+
+    envelope: Envelope
+    statement: Statement
+
+
+class Journal:
+    """It tells its owner by ``warn`` what did not go as they were told."""
+
+    def __init__(self, replica: Replica, warn: Callable[[str], None]) -> None:
+        self._replica, self._file, self._warn = replica, replica.file, warn
+
+    def keep(self, envelope: Envelope, attachments: Sequence[Attachment]) -> KeptStatement:
+        kept = KeptStatement(envelope=envelope, statement=read_statement(envelope))
+        row = kept.statement.digest, canonical_json(envelope.to_json())
+        with self._file.writing():
+            keep_attachments(self._file, attachments)
+            self._file.run("INSERT OR IGNORE INTO journal VALUES (?, ?)", *row)
+        return kept
+
+    def unarrived(self) -> list[KeptStatement]:
+        """Return what is not in the log, the oldest first, and forget the rest."""
+        found = []
+        for (data,) in self._file.run("SELECT envelope FROM journal ORDER BY rowid"):
+            try:
+                envelope = Envelope.read(Fields(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
+                kept = KeptStatement(envelope=envelope, statement=read_statement(envelope))
+            except Refusal:
+                raise damaged(self._file.home) from None
+            if has_arrived(envelope, self._replica):
+                self._forget(kept)
+            else:
+                found.append(kept)
+        return found
+
+    def send(self, kept: KeptStatement, link: Link) -> None:
+        attachments = find_attachments(self._file, attachments_of(kept.statement))
+        try:
+            link.submit(kept.envelope, list(attachments.values()))
+        except Refusal as refusal:
+            if not is_passing(refusal) and not isinstance(kept.statement, Rejection):
+                self._forget(kept)
+            raise
+
+    def send_again(self, state: LogState, link: Link, *, at: datetime) -> bool:
+        """Send what can still matter, and drop the rest; return whether the log may have grown."""
+        has_sent = False
+        for kept in self.unarrived():
+            if not self._can_matter(kept, state, at):
+                self._drop(kept, at)
+                continue
+            try:
+                self.send(kept, link)
+                has_sent = True
+            except Refusal as refusal:
+                if is_passing(refusal):
+                    break
+                self._warn(f"The coordinator refused your {self.describe(kept)} [{refusal.code}].")
+        return has_sent
+
+    def warn_of_unarrived(self, state: LogState) -> None:
+        for kept in self.unarrived():
+            if not isinstance(kept.statement, Rejection):
+                self._warn(f"Your {self.describe(kept)} is not in the log yet. It will be sent again.")
+            elif kept.statement.request in state.open:
+                self._warn(f"Your {self.describe(kept)} is NOT in the log. Tell your colleagues yourself.")
+
+    def describe(self, kept: KeptStatement) -> str:
+        return describe_statement(kept.statement, self._replica)
+
+    def _can_matter(self, kept: KeptStatement, state: LogState, at: datetime) -> bool:
+        statement, signed = kept.statement, state.policy.signers_of(kept.envelope)
+        if isinstance(
+            statement, Rejection
+        ):  # by no clock, and by no rule that the coordinator can bring about
+            return statement.request in state.open
+        if not signed or at - statement.signed_at > MAX_OPEN_TIME:
+            return False
+        try:
+            admit(statement, signed[0].key, state, self._replica, at=max(at, state.ledger.at))
+        except Refusal:
+            return False
+        return True
+
+    def _drop(self, kept: KeptStatement, at: datetime) -> None:
+        statement, what = kept.statement, self.describe(kept)
+        if isinstance(statement, Rejection) and (request := _find_request(statement, self._replica)):
+            cases = cases_of(self._replica, request.product, request.version)
+            if any(each.request == request and each.is_committed for each in cases):
+                show = self._file.home.command(f"show {request.product}@{request.version}")
+                self._warn(f"Your {what} never reached the log, and it was APPROVED without it: {show}")
+                if at - statement.signed_at > _MAX_ALARM_TIME:
+                    self._forget(kept)
+                return
+        self._warn(f"Your {what} never reached the log, and can no longer count.")
+        self._forget(kept)
+
+    def _forget(self, kept: KeptStatement) -> None:
+        self._file.run("DELETE FROM journal WHERE digest = ?", kept.statement.digest)
+
+
+def read_statement(envelope: Envelope) -> Statement:
+    """Return what an envelope says, whoever signed it and whatever its subjects."""
+    fields = Fields(read_json(envelope.payload, max_bytes=MAX_DOCUMENT_BYTES))
+    kinds: tuple[type[Statement], ...] = Request, Approval, Rejection, Extension, Reminder, Report, Block
+    subjects = [Subject.read(each) for each in fields.objects("subject")]
+    return read_payload_about(envelope.payload, dict.fromkeys(kinds, subjects))
+
+
+def describe_statement(statement: Statement, history: History) -> str:
+    """Return ``approval of widget 1.0``.  Names have a strict spelling, so it is safe to show."""
+    kind = type(statement).__name__.lower()
+    if isinstance(statement, Request):
+        return f"{kind} for {statement.product} {statement.version}"
+    request = _find_request(statement, history) if isinstance(statement, Decision) else None
+    return f"{kind} of {request.product} {request.version}" if request else kind
+
+
+def _find_request(decision: Decision, history: History) -> Request | None:
+    try:
+        return load_case(history, decision.request).request
+    except Refusal:
+        return None

@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The whole log, as this agent has verified it.  Lists, reviews, the witness and a restore all read it."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from functools import lru_cache
+from typing import Final
+
+from quorumseal.kernel.entries import read_entry
+from quorumseal.proofs.log.merkle import Frontier, leaf_hash
+from quorumseal.refusal import Refusal
+from quorumseal.rules.history import Logged
+from quorumseal.rules.state import LogState, read_snapshot, write_snapshot
+from quorumseal.value import Value
+from quorumseal.wire.link import LogPage
+from quorumseal.wire.parcels import ForkProof, split_hashes
+from signer_agent.replica.database import ReplicaFile
+from signer_agent.replica.troubles import damaged
+
+_MAX_PAGE_BYTES: Final = 1 << 20
+_ROWS_AT_ONCE: Final = 50
+_MAX_CACHED_BYTES: Final = 8 << 10
+_read_small_entry: Final = lru_cache(maxsize=512)(read_entry)
+
+
+class KeptLog(Value):
+    """One log of the organisation, as far as the replica has it."""
+
+    origin: str
+    first: int
+    """The position of its first entry."""
+    size: int
+    checkpoint: bytes
+    """Signed by its key."""
+
+
+class Replica:
+    """A store whose history ends where its state does, whatever other processes have added since."""
+
+    def __init__(self, file: ReplicaFile) -> None:
+        self.file = file
+        self.state: LogState | None = None
+        """As of the last ``refresh``; None while it is empty."""
+        self._size = 0
+
+    def refresh(self) -> LogState | None:
+        """Take note of what other processes have kept."""
+        for size, data in self.file.run("SELECT size, data FROM snapshot WHERE size != ?", self._size):
+            before, self._size = self._size, size
+            try:
+                self.state = read_snapshot(data, self)
+            except Refusal:
+                self._size = before
+                raise damaged(self.file.home) from None
+        return self.state
+
+    def find(self, label: str, *, newest: int | None = None, before: int | None = None) -> Sequence[Logged]:
+        rows = self.file.run(
+            "SELECT position, data FROM labels JOIN entries USING (position)"
+            " WHERE label = ? AND position < ? ORDER BY position DESC LIMIT ?",
+            label,
+            self._size if before is None else min(before, self._size),
+            -1 if newest is None else newest,
+        )
+        return [self._read_logged(position, data) for position, data in reversed(rows)]
+
+    def _read_logged(self, position: int, data: bytes) -> Logged:
+        read = _read_small_entry if len(data) <= _MAX_CACHED_BYTES else read_entry
+        try:
+            return Logged(position=position, entry=read(data))
+        except Refusal:
+            raise damaged(self.file.home) from None
+
+    # Writing.
+
+    @contextmanager
+    def growing(self) -> Iterator[None]:
+        """Hold the lock while entries are added; keep all of them, or none."""
+        before = self.state, self._size
+        try:
+            with self.file.writing():
+                self.refresh()
+                yield
+        except BaseException:
+            self.state, self._size = before
+            raise
+
+    def add(self, logged: Logged, labels: Iterable[str]) -> None:
+        self.file.run("INSERT INTO entries VALUES (?, ?)", logged.position, logged.entry.data)
+        for label in labels:
+            self.file.run("INSERT OR IGNORE INTO labels VALUES (?, ?)", label, logged.position)
+        self._size = logged.position + 1
+
+    def keep_state(self, state: LogState, checkpoint: bytes) -> None:
+        """Keep the state after the last entry, with the signed checkpoint that covers it."""
+        origin, tree, run = state.policy.log.origin, state.ledger.tree, self.file.run
+        run("INSERT OR IGNORE INTO logs VALUES (?, ?)", origin, state.first)
+        run(
+            "INSERT INTO checkpoints VALUES (?, ?, ?, ?)", origin, tree.size, b"".join(tree.nodes), checkpoint
+        )
+        run("INSERT OR REPLACE INTO snapshot VALUES (1, ?, ?)", state.size, write_snapshot(state))
+        self.state = state
+
+    def keep_fork(self, origin: str, proof: ForkProof) -> None:
+        row = origin, proof.smaller, proof.larger, b"".join(proof.frontier), b"".join(proof.leaves)
+        self.file.run("INSERT OR IGNORE INTO forks VALUES (?, ?, ?, ?, ?)", *row)
+
+    # Logs and their trees.
+
+    def logs(self) -> list[KeptLog]:
+        """Return all logs up to the state, the oldest first."""
+        found = []
+        for origin, first in self.file.run("SELECT * FROM logs WHERE first < ? ORDER BY first", self._size):
+            size, _, note = self._find_checkpoint(origin, self._size - first)[0]
+            found.append(KeptLog(origin=origin, first=first, size=size, checkpoint=note))
+        return found
+
+    def tree_at(self, log: KeptLog, size: int) -> Frontier:
+        """Return a log's tree as it was at an earlier size."""
+        tree = Frontier()
+        for kept_size, nodes, _ in self._find_checkpoint(log.origin, size):
+            tree = Frontier(kept_size, split_hashes(nodes))
+        for data in self.entries(log, tree.size, size):
+            tree, _ = tree.extend([leaf_hash(data)])
+        return tree
+
+    def _find_checkpoint(self, origin: str, at_most: int) -> list[tuple[int, bytes, bytes]]:
+        query = (
+            "SELECT size, frontier, note FROM checkpoints WHERE origin = ? AND size <= ? ORDER BY size DESC"
+        )
+        return self.file.run(f"{query} LIMIT 1", origin, at_most)
+
+    def entries(self, log: KeptLog, start: int, end: int) -> Iterator[bytes]:
+        query = "SELECT data FROM entries WHERE position >= ? AND position < ? ORDER BY position"
+        for index in range(start, end, _ROWS_AT_ONCE):
+            rows = self.file.run(query, log.first + index, log.first + min(index + _ROWS_AT_ONCE, end))
+            yield from (data for (data,) in rows)
+
+    def pages(self) -> Iterator[LogPage]:
+        """Yield all logs as a coordinator would send them."""
+        logs = self.logs()
+        for log in logs:
+            start, page, page_bytes = 0, list[bytes](), 0
+            for data in self.entries(log, 0, log.size):
+                if page and page_bytes + len(data) > _MAX_PAGE_BYTES:
+                    yield LogPage(origin=log.origin, start=start, entries=tuple(page), is_last=False)
+                    start, page, page_bytes = start + len(page), [], 0
+                page.append(data)
+                page_bytes += len(data)
+            yield LogPage(
+                origin=log.origin,
+                start=start,
+                entries=tuple(page),
+                checkpoint=log.checkpoint,
+                is_last=log is logs[-1],
+            )
+
+    @property
+    def is_forked(self) -> bool:
+        """Whether the present log has two histories.  Only a new log ends that."""
+        origin = self.state.policy.log.origin if self.state else ""
+        return bool(self.file.run("SELECT 1 FROM forks WHERE origin = ?", origin))
+
+    def forks(self) -> list[ForkProof]:
+        return [
+            ForkProof(smaller=one, larger=other, frontier=split_hashes(nodes), leaves=split_hashes(leaves))
+            for _, one, other, nodes, leaves in self.file.run("SELECT * FROM forks")
+        ]

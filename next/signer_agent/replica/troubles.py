@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What can be wrong between an agent and its log, and the way on."""
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.refusal import Refusal
+from quorumseal.terminal.foreign_text import as_word
+from signer_agent.home.home import Home
+
+
+def is_passing(refusal: Refusal) -> bool:
+    """Whether the fault lies with the coordinator or its log, and not with what was sent to it."""
+    return refusal.code.startswith(("coordinator.", "log.")) and refusal.code != "coordinator.refused"
+
+
+def explain(refusal: Refusal) -> ExplainedError:
+    if isinstance(refusal, ExplainedError):
+        return refusal
+    from quorumseal.cli.explanations import explain_to_member
+
+    return explain_to_member(refusal)
+
+
+def withheld() -> ExplainedError:
+    reason = "The coordinator said that it took it, but its log does not have it"
+    return ExplainedError("log.withheld", reason, "Tell its operator and your auditor.")
+
+
+def behind(home: Home) -> ExplainedError:
+    reason = "The coordinator has lost entries of the log that this machine has"
+    next_step = f"Its operator can restore them from your copy: {_copy_command(home)}"
+    return ExplainedError("log.behind", reason, next_step)
+
+
+def forked(home: Home) -> ExplainedError:
+    reason = "The coordinator has signed two histories, so this agent signs nothing until there is a new log"
+    next_step = f"Warn your colleagues, and give auditor and operator the proof: {_copy_command(home)}"
+    return ExplainedError("log.fork", reason, next_step)
+
+
+def unproved(what: str) -> ExplainedError:
+    reason = f"The coordinator {what}, so nothing of it was kept"
+    return ExplainedError(
+        "log.proof", reason, "Try again; if it stays so, tell its operator and your auditor."
+    )
+
+
+def broken_rule(refusal: Refusal, home: Home) -> ExplainedError:
+    """Explain why an entry was refused; a witness stops at it (W)."""
+    if refusal.code == "format.unknown":
+        return ExplainedError(refusal.code, "The log has an entry of a newer kind", "Upgrade Quorumseal.")
+    if refusal.code == "log.outcomes":
+        reason = "The coordinator's new policy leaves out releases or revocations that this machine has seen"
+    else:
+        reason = f"The coordinator's log breaks a rule ({refusal.code}), so nothing new was kept"
+    next_step = f"Tell its operator and your auditor, and give them your copy: {_copy_command(home)}"
+    return ExplainedError("log.broken", reason, next_step, facts={"rule": refusal.code})
+
+
+def from_the_future() -> ExplainedError:
+    reason = (
+        "The log has an entry from the future: this machine's clock is slow, or the coordinator's is fast"
+    )
+    return ExplainedError("clock.behind", reason, "Check this clock. If it is right, tell the operator.")
+
+
+def foreign_log(organisation: str) -> ExplainedError:
+    reason = f"That is not the log of the {organisation} that you have joined"
+    next_step = (
+        "Check the coordinator's address with its operator. Each organisation needs a home of its own."
+    )
+    return ExplainedError("root.not_pinned", reason, next_step)
+
+
+def foreign_replica(home: Home) -> ExplainedError:
+    reason = f"{as_word(str(home.replica_file))} is another organisation's, or older than your trust.json"
+    return ExplainedError("home.foreign", reason, _start_anew(home))
+
+
+def damaged(home: Home) -> ExplainedError:
+    return ExplainedError("home.damaged", f"{as_word(str(home.replica_file))} is damaged", _start_anew(home))
+
+
+def _start_anew(home: Home) -> str:
+    file = as_word(str(home.replica_file))
+    return (
+        f"Move it away; the next command reads the log anew. Sign again what was unsent: mv {file} {file}.old"
+    )
+
+
+def _copy_command(home: Home) -> str:
+    return home.command("fetch --log log.parcel")
