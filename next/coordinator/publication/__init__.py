@@ -1,2 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Bundles and the status file, and their way out."""
+"""What consumers get: bundles and the status file.  All of it follows from the log.
+
+``documents`` makes the files, ``folder`` puts them in a place, and ``publisher`` brings each place up to
+date after the writer, in a thread of its own.
+"""

@@ -1,2 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator's database: SQLite or PostgreSQL."""
+"""The database: SQLite in a file, or PostgreSQL.  It knows no rule.
+
+``storage.Storage`` opens one and gives a ``transaction.Transaction``; ``tables`` says what is in it.
+``engines`` has the connections, and refuses those that could forget; ``writer_session`` lets one coordinator
+of several write.  ``relocation`` copies one database into another.
+"""

@@ -1,50 +1,86 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The database, and what a transaction can do in it."""
+"""One organisation's database: its tables are made, or refused."""
 
-from collections.abc import Iterable, Mapping, Sequence
-from contextlib import AbstractContextManager
+from collections.abc import Iterator
+from contextlib import AbstractContextManager, contextmanager
+from typing import Final
 
-from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.history import Logged
+from sqlalchemy import Connection, func, insert, select
 
+from coordinator.storage.engines import Engines, address_of, file_of
+from coordinator.storage.location import remember_location
+from coordinator.storage.sessions import TURN_LOCK, RunningCoordinator
+from coordinator.storage.tables import FORMAT, VERSION, find_organisation, head, identity, metadata
+from coordinator.storage.transaction import Transaction as Transaction
+from quorumseal.cli.refusals import ExplainedError
 
-class Transaction:
-    """A store of entries, with attachments and papers.  It reads what it has written."""
-
-    def find(self, label: str, *, newest: int | None = None, before: int | None = None) -> Sequence[Logged]:
-        raise NotImplementedError
-
-    def add(self, logged: Logged, labels: Iterable[str]) -> None:
-        raise NotImplementedError
-
-    def attachments(self, digests: Iterable[str]) -> Mapping[str, Attachment]:
-        raise NotImplementedError
-
-    def put_attachment(self, attachment: Attachment) -> None:
-        raise NotImplementedError
-
-    def papers(self, kind: str) -> Mapping[str, bytes]:
-        """Return small documents outside the log, such as invitations, by their names."""
-        raise NotImplementedError
-
-    def find_paper(self, kind: str, name: str) -> bytes | None:
-        raise NotImplementedError
-
-    def put_paper(self, kind: str, name: str, data: bytes | None) -> None:
-        """Write or replace a paper; None removes it."""
-        raise NotImplementedError
+_SIZE: Final = select(head.c.size)
+# One round trip for both.  The size may be from before the wait: whoever moves the head compares it again.
+_SIZE_IN_TURN: Final = select(head.c.size, func.pg_advisory_xact_lock(TURN_LOCK))
 
 
 class Storage:
-    """One database."""
+    """A path, ``sqlite:///FILE`` or ``postgresql://…``, opened and checked."""
 
-    def reading(self) -> AbstractContextManager[Transaction]:
-        """Return a transaction that sees one moment, for any thread."""
-        raise NotImplementedError
+    def __init__(self, database: str, organisation: str | None, *, create: bool = False) -> None:
+        """With None, it may belong to any organisation.  Without ``create``, nothing is made."""
+        file = file_of(database)
+        if file is not None and not create and not file.exists():
+            raise _empty(database)
+        self.engines = Engines(database)
+        try:
+            with self.engines.reading() as connection:
+                found = find_organisation(connection, organisation)
+            if found is None and create and organisation is not None:
+                found = self._make_tables(organisation)
+            if found is None:
+                raise _empty(database)
+        except BaseException:
+            self.close()
+            raise
+        self.organisation = found
+
+    @contextmanager
+    def reading(self, size: int | None = None) -> Iterator[Transaction]:
+        """Return a transaction that sees one moment, for any thread; with a size, no later entries."""
+        with self.engines.reading() as connection:
+            yield Transaction(connection, connection.execute(_SIZE).scalar_one() if size is None else size)
 
     def writing(self) -> AbstractContextManager[Transaction]:
-        """Return a transaction for papers and attachments, as the operator's commands need it."""
-        raise NotImplementedError
+        """Return a transaction as the operator's commands need it.  All that write take turns."""
+        return self.writing_in(self.engines.writing())
+
+    @contextmanager
+    def writing_in(self, begun: AbstractContextManager[Connection]) -> Iterator[Transaction]:
+        with self.engines.translating_errors(), begun as connection:
+            size = connection.execute(_SIZE_IN_TURN if self.engines.postgresql else _SIZE).scalar_one()
+            transaction = Transaction(connection, size)
+            yield transaction
+            if transaction.added:
+                raise ValueError("entries were added, and no head covers them")
+            transaction.write_papers_and_attachments()
+
+    def coordinators(self) -> list[RunningCoordinator]:
+        return self.engines.coordinators()
 
     def close(self) -> None:
-        raise NotImplementedError
+        self.engines.close()
+
+    def _make_tables(self, organisation: str) -> str:
+        """Two coordinators may both find a database empty: they come here in turn."""
+        with self.engines.writing_in_turn() as connection:
+            if find_organisation(connection, organisation) is None:
+                metadata.create_all(connection, checkfirst=False)
+                connection.execute(insert(head).values(size=0, checkpoint=b"", snapshot=b""))
+                row = {"format": FORMAT, "version": VERSION, "organisation": organisation, "location": ""}
+                connection.execute(insert(identity), row)
+                remember_location(connection)
+        return organisation
+
+
+def _empty(database: str) -> ExplainedError:
+    return ExplainedError(
+        "coordinator.no_database",
+        f"there is no coordinator's database at {address_of(database)}",
+        "If it was lost, bring it back: quorumseal coordinator restore FILE",
+    )

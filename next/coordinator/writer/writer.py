@@ -1,43 +1,318 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The one thread that writes the log.  What it has acknowledged is on disk."""
+"""The one thread that writes the log.  What it has acknowledged is on disk.
 
-from collections.abc import Callable
+It takes what waits as a batch, decides, commits, raises the high-water mark, and only then answers.  Of
+several coordinators on one database, one writes and the others stand by.  Without work it runs an empty batch
+each second: so it notices deadlines, a recovery beside it, and a database that is gone.
+"""
+
+import logging
+import threading
+import time
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
-from typing import TypeVar
+from pathlib import Path
+from typing import Final, TypeAlias, TypeVar, cast
 
-from coordinator.storage.storage import Transaction
-from quorumseal.rules.state import LogState
-from quorumseal.rules.step import Step
-from quorumseal.value import Value
+from coordinator.log.head import Head as Head
+from coordinator.log.head import load_head
+from coordinator.log.high_water_mark import HighWaterMark
+from coordinator.log.reader import LogReader
+from coordinator.log.rewind_detector import RewindDetector
+from coordinator.process.clock import LogClock
+from coordinator.process.metrics import COMMIT_SECONDS
+from coordinator.process.running_log import log_fields
+from coordinator.process.threads import BatchQueue, shutting_down
+from coordinator.storage.failures import CannotWriteError, LostRaceError, StandbyError, StorageFailedError
+from coordinator.storage.storage import Storage
+from coordinator.storage.transaction import Transaction
+from coordinator.storage.writer_session import open_session
+from coordinator.writer.batch import Batch as Batch
+from coordinator.writer.batch import OpenBatch
+from coordinator.writer.log_keys import LogKeys
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.refusal import Refusal
+from quorumseal.rules.step import next_change
+
+MAX_WORKS_PER_BATCH: Final = 256
+MAX_BATCH_SECONDS: Final = 0.5
+"""Then the rest waits for the next one: PostgreSQL ends a transaction that is silent for long."""
+MAX_QUEUED_WORKS: Final = 4096
+_TICK_SECONDS: Final = 1.0
 
 _Result = TypeVar("_Result")
+_Work: TypeAlias = Callable[[Batch], object]
+_log = logging.getLogger(__name__)
 
 
-class Batch(Value):
-    """What a piece of work gets: several share one transaction, and one instant."""
+class Counters:
+    """Since the start; only the writer's thread counts."""
 
-    step: Step
-    transaction: Transaction
-
-
-class Head(Value):
-    """The end of the log, as it is stored."""
-
-    state: LogState
-    checkpoint: bytes
-    """Signed by the log's key."""
+    batches = 0
+    works = 0
+    refused = 0
+    entries = 0
+    commit_seconds = 0.0
 
 
 class Writer:
     """Takes work from any thread."""
 
-    head: Head | None
-    """None until the organisation is founded."""
+    def __init__(
+        self,
+        storage: Storage,
+        log_keys: Callable[[], Sequence[PrivateKey]],
+        *,
+        clock: LogClock,
+        high_water_mark: Path | None = None,
+        on_failure: Callable[[Exception], None] = lambda _: None,
+    ) -> None:
+        self.storage, self.clock, self.keys = storage, clock, LogKeys(log_keys)
+        self.reader = LogReader(storage)
+        self.counters = Counters()
+        self.head: Head | None = None
+        """None until the organisation is founded."""
+        self._on_failure = on_failure
+        self._rewinds = RewindDetector(HighWaterMark(high_water_mark))
+        self._session = open_session(storage.engines, clock)
+        self._queue: BatchQueue[_Work, object] = BatchQueue(MAX_QUEUED_WORKS)
+        self._watchers: list[Callable[[Head], None]] = []
+        self._afterwards: list[_Work] = []
+        self._has_taken_over = False
+        self._is_head_known = False
+        """After an error, nobody knows what was stored."""
+        self._has_begun = False
+        self._outage: ExplainedError | None = None
+        self._logged: dict[str, ExplainedError] = {}
+        self._ticked_at = time.monotonic()
+        self._thread = threading.Thread(target=self._serve, name="writer", daemon=True)
+
+    def start(self) -> None:
+        """Return once it serves or stands by."""
+        try:
+            self.keys.read_again()
+            self._rewinds.mark.load()
+            self._take_over()
+            if self._outage is not None and not self.storage.engines.postgresql:
+                raise self._outage
+        except BaseException:
+            self._session.close()
+            raise
+        self._thread.start()
+
+    def close(self) -> None:
+        """Finish the work that waits, and give up the right to write."""
+        self._queue.close()
+        if self._thread.ident is not None:
+            self._thread.join()
+
+    @property
+    def is_serving(self) -> bool:
+        return self._has_taken_over and self._session.is_writer
+
+    def require_serving(self) -> None:
+        """Refuse to answer from memory once another coordinator may have written."""
+        if not self.is_serving:
+            raise StandbyError
+
+    @property
+    def oldest_seconds(self) -> float:
+        return self._queue.oldest_seconds
 
     def run(self, work: Callable[[Batch], _Result]) -> Future[_Result]:
-        """Do the work; the result comes once it is durable.  Work refuses before it writes."""
-        raise NotImplementedError
+        """Do the work; the result comes once it is durable.  Work that raises leaves nothing behind.
+
+        It may be done twice, so it changes nothing but its batch.
+        """
+        return cast("Future[_Result]", self._queue.put(work))
+
+    def cosign(self, note: bytes) -> Future[None]:
+        """Log a cosignature, if its checkpoint is one of this log."""
+
+        def work(batch: Batch) -> None:
+            if self.head is None:
+                raise Refusal("log.proof", detail="there is no log yet")
+            self._rewinds.check_checkpoint(batch.transaction, self.head, note)
+            batch.step.cosign(note)
+
+        return self.run(work)
+
+    def hear(self, witness: str, origin: str | None, start: int) -> None:
+        """Note how far a witness has read: a restored database waits for that."""
+        self._rewinds.hear(witness, origin, start)
 
     def watch(self, on_head: Callable[[Head], None]) -> None:
         """Call this in the writer's thread with each new head; it must not block."""
-        raise NotImplementedError
+        self._watchers.append(on_head)
+
+    def after_each_batch(self, work: _Work) -> None:
+        """Do this last in each batch, and so at least once a second.  It may refuse."""
+        self._afterwards.append(work)
+
+    def obstacles(self) -> list[ExplainedError]:
+        """Return why no entry can be written now, apart from standing by or waiting for a first caller."""
+        return [*filter(None, [self._outage, self.find_reason_not_to_sign() if self.is_serving else None])]
+
+    def find_reason_not_to_sign(self) -> ExplainedError | None:
+        newest = None if self.head is None else self.head.state.ledger.at
+        return self._find_trouble_of_log() or self.clock.find_refusal(newest)
+
+    def _find_trouble_of_log(self) -> ExplainedError | None:
+        """Return what only a recovery, its key, or the next log can end."""
+        head = self.head
+        return self._rewinds.refusal or (self.keys.find_refusal(head.state.policy.log) if head else None)
+
+    def _serve(self) -> None:
+        try:
+            while (works := self._queue.wait(self._seconds_to_rest())) or not self._queue.is_closed:
+                if time.monotonic() >= self._ticked_at + _TICK_SECONDS:
+                    self._tick()
+                if self.is_serving:
+                    self._write(works[:MAX_WORKS_PER_BATCH])
+                else:
+                    self._queue.refuse_all(StandbyError())
+        except Exception as error:
+            _log.critical("the writer has ended: %s", error, exc_info=not isinstance(error, Refusal))
+            self._on_failure(error)
+        finally:
+            self._has_taken_over = False
+            self._queue.close()
+            self._queue.refuse_all(shutting_down())
+            self._session.close()
+
+    def _seconds_to_rest(self) -> float:
+        return max(0.0, self._ticked_at + _TICK_SECONDS - time.monotonic())
+
+    def _tick(self) -> None:
+        if self.is_serving:
+            try:
+                self._session.compare_clocks()
+                if self._outage is not None:
+                    self.storage.engines.check_room()
+                    self._outage = None
+            except (StorageFailedError, StandbyError) as refusal:
+                self._record_failure(refusal)
+        else:
+            self._take_over()
+        self._log_obstacles()
+        self._ticked_at = time.monotonic()
+
+    def _take_over(self) -> None:
+        if self._has_taken_over:
+            _log.warning("the writer's session has ended: this coordinator stands by")
+        self._has_taken_over = self._is_head_known = False
+        try:
+            if self._session.is_writer or self._session.try_lock():
+                self._commit(())
+                self._has_taken_over = True
+                _log.info("this coordinator writes from now on")
+            self._outage = None
+        except (CannotWriteError, StandbyError, LostRaceError) as refusal:
+            self._session.give_way()
+            self._record_failure(refusal)
+
+    def _write(self, works: Sequence[_Work]) -> None:
+        """An error of the database costs one piece of work: the others of its batch are written alone."""
+        try:
+            outcomes = self._commit(works)
+        except LostRaceError:
+            self._is_head_known = False
+            return
+        except ExplainedError as refusal:
+            had_begun = self._has_begun
+            self._record_failure(refusal)
+            if len(works) > 1 and had_begun and self.is_serving:
+                self._write_one_by_one(len(works))
+                return
+            outcomes = [refusal] * len(works)
+        self.counters.works += len(outcomes)
+        self.counters.refused += sum(isinstance(each, Exception) for each in outcomes)
+        for outcome in outcomes:
+            self._queue.answer_oldest(outcome)
+
+    def _write_one_by_one(self, count: int) -> None:
+        for _ in range(count):
+            self._write(self._queue.wait(0)[:1])
+            if not self._has_begun:
+                return
+
+    def _commit(self, works: Sequence[_Work]) -> list[object]:
+        """Return the outcomes of the first works, once they are durable."""
+        self._has_begun = False
+        with self.storage.writing_in(self._session.begin()) as transaction:
+            if not self._is_head_known or transaction.size != (self.head.state.size if self.head else 0):
+                self._load(transaction)
+            self._has_begun = True
+            self._rewinds.settle(transaction, self.head)
+            outcomes, batch = self._decide(transaction, works)
+            added = [each.entry.data for each in transaction.added]
+            began = time.monotonic()
+            head = batch.seal()
+            self._rewinds.save_shown(transaction)
+        self._rewinds.confirm_saved()
+        if head is not None and added:
+            self._rewinds.mark.raise_to(head.state.checkpoint)
+            COMMIT_SECONDS.observe(time.monotonic() - began)
+            self.counters.commit_seconds += time.monotonic() - began
+            self.counters.batches += 1
+            self.counters.entries += len(added)
+            self._is_head_known = self._rewinds.refusal is None  # a new log has ended the old one's troubles
+            self._outage = None
+            self._announce(head, added)
+        return outcomes
+
+    def _decide(self, transaction: Transaction, works: Sequence[_Work]) -> tuple[list[object], OpenBatch]:
+        newest = None if self.head is None else self.head.state.ledger.at
+        at = max(newest or self.clock.now(), self.clock.now())
+        batch = OpenBatch(transaction, self.head, self.keys, self._check_may_append, at=at)
+        # A wrong clock must not even refuse: an agent would give up a statement that it calls late.
+        if refusal := self.clock.find_refusal(newest):
+            return [refusal] * len(works), batch
+        if batch.state is not None and next_change(batch.state) <= at:
+            batch.run(lambda each: each.step.settle())
+        outcomes, end = list[object](), time.monotonic() + MAX_BATCH_SECONDS
+        for work in works:
+            outcomes.append(batch.run(work))
+            if time.monotonic() > end:
+                break
+        for work in self._afterwards:
+            batch.run(work)
+        return outcomes, batch
+
+    def _check_may_append(self, begins_next_log: bool) -> None:
+        if refusal := (None if begins_next_log else self._find_trouble_of_log()) or self.clock.find_doubt():
+            raise refusal
+
+    def _load(self, transaction: Transaction) -> None:
+        head = load_head(transaction)
+        self._rewinds.examine(transaction, head)
+        if head is not None:
+            if self.keys.find_refusal(head.state.policy.log):
+                self.keys.read_again()
+            if self._rewinds.refusal is None:
+                self._rewinds.mark.raise_to(head.state.checkpoint)
+        self._is_head_known = True
+        self._announce(head, ())
+
+    def _announce(self, head: Head | None, added: Sequence[bytes]) -> None:
+        self.reader.follow(head, added)
+        self.head = head
+        if head is not None:
+            for on_head in self._watchers:
+                on_head(head)
+
+    def _record_failure(self, error: Exception) -> None:
+        self._is_head_known = False
+        if isinstance(error, ExplainedError) and not isinstance(error, StandbyError):
+            self._outage = error
+            self._log_obstacles()
+
+    def _log_obstacles(self) -> None:
+        """Log each one when it begins, and when it is over."""
+        now = {each.code: each for each in self.obstacles()}
+        for code in now.keys() - self._logged.keys():
+            each = self._logged[code] = now[code]
+            _log.critical("nothing is written: %s. %s", each, each.next_step, extra=log_fields(reason=each))
+        for code in self._logged.keys() - now.keys():
+            _log.warning("this is over: %s", self._logged.pop(code))

@@ -1,0 +1,171 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Copies a database as it is at one moment, and restores it: whole, or not at all.
+
+A backup is an SQLite file, even of a PostgreSQL database.  So it also takes a log from one kind to the other.
+"""
+
+import os
+import sqlite3
+from collections.abc import Iterator
+from contextlib import closing, contextmanager, suppress
+from itertools import count
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from coordinator.log.head import Head, load_head
+from coordinator.storage.engines import Engines, file_of
+from coordinator.storage.files import open_own_file, sync_to_disk
+from coordinator.storage.location import forget_location
+from coordinator.storage.relocation import copy_database
+from coordinator.storage.sqlite import lock_file
+from coordinator.storage.storage import Storage
+from coordinator.storage.tables import find_organisation
+from quorumseal.cli.refusals import ExplainedError
+
+_SIDE_FILE_SUFFIXES: Final = ("-wal", "-shm", "-journal")
+_SQLITE_HEADER: Final = b"SQLite format 3\0"
+
+
+def is_backup(file: Path) -> bool:
+    with suppress(OSError):
+        if file.is_file():
+            with file.open("rb") as stream:
+                return stream.read(len(_SQLITE_HEADER)) == _SQLITE_HEADER
+    return False
+
+
+def write_backup(database: str, file: Path, organisation: str) -> Head | None:
+    """Copy a database into a new file, also while a coordinator writes; return the head of its log."""
+    if file.exists():
+        raise _unusable(f"there is something at {file} already", "Name a file that is not there.")
+    with closing(Storage(database, organisation)) as storage, _draft(file) as draft:
+        if storage.engines.file is None:
+            with closing(Engines(str(draft))) as copy:
+                copy_database(storage.engines, copy)
+        else:
+            _copy_file(storage.engines.file, draft, "mode=rw")
+        _, head = _examine(draft, organisation, name=file)
+        sync_to_disk(draft)
+        os.link(draft, file)  # unlike a rename, it replaces nothing
+        return head
+
+
+def restore_backup(database: str, file: Path, organisation: str) -> tuple[Head | None, str | None]:
+    """Replace a database with a backup; return the head of its log, and where the former database is."""
+    _spare_other_organisation(database, organisation)
+    if target := file_of(database):
+        with _draft(target) as draft:
+            lock = lock_file(target)
+            try:
+                _, head = _read_backup(file, draft, organisation)
+                sync_to_disk(draft)
+                former = _put_aside(target)
+                draft.replace(target)
+            finally:
+                os.close(lock)
+        return head, former
+    with _temporary_file() as copy:
+        _, head = _read_backup(file, copy, organisation)
+        with closing(Engines(str(copy))) as original, closing(Engines(database)) as replaced:
+            schema = copy_database(original, replaced)
+    return head, schema and f"schema {schema} of the database"
+
+
+def examine_backup(file: Path, organisation: str | None) -> tuple[str, Head | None]:
+    """Return whose backup this is, and the head of its log.  The file itself is not touched."""
+    with _temporary_file() as copy:
+        return _read_backup(file, copy, organisation)
+
+
+def _spare_other_organisation(database: str, organisation: str) -> None:
+    """A damaged database is what a restore replaces; somebody else's is not."""
+    file = file_of(database)
+    try:
+        if file is None or file.exists():
+            with closing(Engines(database)) as engines, engines.reading() as connection:
+                find_organisation(connection, organisation)
+    except ExplainedError as refusal:
+        if refusal.code in ("coordinator.other_organisation", "coordinator.database_format"):
+            raise
+
+
+def _read_backup(file: Path, draft: Path, organisation: str | None) -> tuple[str, Head | None]:
+    if not is_backup(file):
+        raise _unusable(f"{file} is not a backup", "Check the name.")
+    # Immutable: SQLite looks for no journal beside the backup, and makes none.
+    _copy_file(file, draft, "mode=ro&immutable=1")
+    return _examine(draft, organisation, name=file)
+
+
+def _copy_file(file: Path, draft: Path, how: str) -> None:
+    try:
+        with (
+            closing(sqlite3.connect(f"{file.resolve().as_uri()}?{how}", uri=True)) as original,
+            closing(sqlite3.connect(draft)) as copy,
+        ):
+            original.backup(copy)
+    except sqlite3.OperationalError as error:
+        raise _unusable(f"{file} cannot be copied: {error}", f"See that {draft.parent} has room.") from None
+    except sqlite3.DatabaseError as error:
+        raise _damaged(file, str(error)) from None
+
+
+def _examine(draft: Path, organisation: str | None, *, name: Path) -> tuple[str, Head | None]:
+    """Refuse a copy that the organisation could not go on with, and mark it as a copy."""
+    try:
+        with closing(sqlite3.connect(draft)) as copy:
+            (said,) = copy.execute("PRAGMA integrity_check(1)").fetchone()
+    except sqlite3.DatabaseError as error:
+        said = str(error)
+    if said != "ok":
+        raise _damaged(name, said)
+    with closing(Storage(str(draft), organisation)) as storage, storage.writing() as transaction:
+        forget_location(transaction.connection)
+        head = load_head(transaction)
+    with closing(sqlite3.connect(draft)) as copy:
+        copy.execute("PRAGMA journal_mode = DELETE")  # no journal beside the file
+    return storage.organisation, head
+
+
+def _put_aside(target: Path) -> str | None:
+    """Move a database away with its journal, which SQLite would otherwise apply to the next one."""
+    names = (f"{target}.before-{number}" for number in count(1))
+    aside, was_there = next(name for name in names if not Path(name).exists()), target.exists()
+    for suffix in (*_SIDE_FILE_SUFFIXES, ""):
+        with suppress(FileNotFoundError):
+            Path(f"{target}{suffix}").rename(f"{aside}{suffix}")
+    return aside if was_there else None
+
+
+@contextmanager
+def _temporary_file() -> Iterator[Path]:
+    with TemporaryDirectory(prefix="quorumseal-") as folder:
+        yield Path(folder) / "backup.db"
+
+
+@contextmanager
+def _draft(file: Path) -> Iterator[Path]:
+    """Give an empty file beside another, to take its name if all goes well."""
+    draft = file.with_name(f".{file.name}.{os.urandom(8).hex()}.draft")
+    try:
+        try:
+            os.close(open_own_file(draft))
+            yield draft
+            sync_to_disk(file.parent)
+        finally:
+            for suffix in ("", *_SIDE_FILE_SUFFIXES):
+                Path(f"{draft}{suffix}").unlink(missing_ok=True)
+    except (OSError, sqlite3.OperationalError) as error:
+        reason = error.strerror if isinstance(error, OSError) else error
+        raise _unusable(
+            f"nothing can be written to {file.parent}: {reason}", "See that the folder exists and has room."
+        ) from None
+
+
+def _damaged(file: Path, said: str) -> ExplainedError:
+    return _unusable(f"{file} is damaged: {said.splitlines()[-1]}", "Name another backup.")
+
+
+def _unusable(reason: str, next_step: str) -> ExplainedError:
+    return ExplainedError("backup.unusable", reason, next_step)

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The end of the log: loaded from the database, and moved in it."""
+
+from coordinator.log.tree import grow_tree, read_frontier
+from coordinator.storage.tables import incomplete
+from coordinator.storage.transaction import StoredLog, Transaction
+from quorumseal.kernel.policy import Log
+from quorumseal.kernel.signers import load_key
+from quorumseal.proofs.log.merkle import Frontier
+from quorumseal.proofs.log.note import Checkpoint, open_checkpoint
+from quorumseal.refusal import Refusal
+from quorumseal.rules.state import LogState, read_snapshot, write_snapshot
+from quorumseal.value import Value
+
+
+class Head(Value):
+    """The end of the log, as it is stored."""
+
+    state: LogState
+    checkpoint: bytes
+    """Signed by the log's key."""
+    finished: tuple[StoredLog, ...] = ()
+    """The organisation's earlier logs, the oldest first."""
+
+    @property
+    def log(self) -> StoredLog:
+        state = self.state
+        origin, size = state.policy.log.origin, state.ledger.tree.size
+        return StoredLog(origin=origin, first=state.first, size=size, checkpoint=self.checkpoint)
+
+    @property
+    def logs(self) -> tuple[StoredLog, ...]:
+        return (*self.finished, self.log)
+
+    def find_log(self, origin: str) -> StoredLog | None:
+        return next((log for log in self.logs if log.origin == origin), None)
+
+
+def load_head(transaction: Transaction) -> Head | None:
+    """Return None before the founding; refuse a snapshot, tree and checkpoint that do not belong together."""
+    if not transaction.size:
+        return None
+    checkpoint, snapshot = transaction.read_head()
+    try:
+        state = read_snapshot(snapshot, transaction)
+        signed = open_log_checkpoint(checkpoint, state.policy.log)
+    except Refusal as refusal:
+        raise incomplete() from refusal
+    head = Head(state=state, checkpoint=checkpoint, finished=tuple(transaction.read_finished_logs()))
+    tree = read_frontier(transaction, state.first, signed.size)
+    if (state.size, state.checkpoint, state.ledger.tree) != (transaction.size, signed, tree):
+        raise incomplete()
+    return head
+
+
+def move_head(transaction: Transaction, head: Head | None, state: LogState, checkpoint: bytes) -> Head:
+    """Store the added entries up to a state.  They are all of one log: the head's, or the next one."""
+    tree, finished = Frontier(), () if head is None else head.finished
+    if head is not None and head.state.first == state.first:
+        tree = head.state.ledger.tree
+    elif head is not None:
+        transaction.finish_log(head.log)
+        finished = head.logs
+    added = transaction.added[: state.size - transaction.size]
+    grown, nodes = grow_tree(tree, (each.entry.data for each in added))
+    if grown != state.ledger.tree:
+        raise ValueError("the added entries are not those of the state")
+    transaction.write_entries(nodes, checkpoint=checkpoint, snapshot=write_snapshot(state))
+    return Head(state=state, checkpoint=checkpoint, finished=finished)
+
+
+def open_log_checkpoint(note: bytes, log: Log) -> Checkpoint:
+    key = load_key(log.key)
+    return open_checkpoint(note, log.origin, [] if key is None else [key])
+
+
+def has_checkpoint(transaction: Transaction, head: Head, checkpoint: Checkpoint) -> bool:
+    """Whether the present log had this tree."""
+    present = head.state.checkpoint
+    if checkpoint.origin != present.origin or checkpoint.size >= present.size:
+        return checkpoint == present
+    return read_frontier(transaction, head.state.first, checkpoint.size).root() == checkpoint.root

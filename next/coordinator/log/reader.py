@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Pages of the log.  Connected agents all ask for the same newest entries, so those come from memory."""
+
+from collections.abc import Sequence
+from itertools import accumulate, pairwise
+from typing import Final
+
+from coordinator.log.head import Head
+from coordinator.log.tree import grow_tree, read_frontier
+from coordinator.storage.storage import Storage
+from coordinator.storage.transaction import StoredLog
+from quorumseal.proofs.log.merkle import Frontier
+from quorumseal.value import Value
+from quorumseal.wire.link import LogPage
+
+MAX_PAGE_ENTRIES: Final = 1000
+MAX_PAGE_BYTES: Final = 2 << 20
+"""A larger entry has a page of its own."""
+
+
+class _Tail(Value):
+    """The newest entries of the present log: at most one page."""
+
+    head: Head
+    entries: tuple[bytes, ...]
+    trees: tuple[Frontier, ...]
+    """Before each entry, and after the last."""
+
+
+class LogReader:
+    """Any thread may read.  It serves no entry before the writer has acknowledged it."""
+
+    def __init__(self, storage: Storage) -> None:
+        self._storage = storage
+        self._tail: _Tail | None = None
+
+    def follow(self, head: Head | None, added: Sequence[bytes] = ()) -> None:
+        """Take the writer's new head; without the entries since the last one, forget the tail."""
+        old = self._tail
+        if head is None:
+            self._tail = None
+        elif old is None or not added or old.head.state.first != head.state.first:
+            self._tail = _Tail(head=head, entries=(), trees=(head.state.ledger.tree,))
+        else:
+            entries, trees = (*old.entries, *added), [*old.trees]
+            for entry in added:
+                trees.append(grow_tree(trees[-1], [entry])[0])
+            totals = accumulate(map(len, entries[: -MAX_PAGE_ENTRIES - 1 : -1]))
+            dropped = len(entries) - sum(total <= MAX_PAGE_BYTES for total in totals)
+            self._tail = _Tail(head=head, entries=entries[dropped:], trees=tuple(trees[dropped:]))
+
+    def find_page(self, origin: str | None, start: int) -> LogPage | None:
+        """Return the page after what a caller has, if that needs no database."""
+        return _find_page(self._tail, origin, start)
+
+    def read_page(self, origin: str | None, start: int) -> LogPage:
+        tail = self._tail
+        page = _find_page(tail, origin, start)
+        if page is not None or tail is None:
+            return page or _BEFORE_FOUNDING
+        log, start = _place_of(tail.head, origin, start)
+        end = min(log.size, start + MAX_PAGE_ENTRIES)
+        with self._storage.reading(tail.head.state.size) as transaction:
+            entries = transaction.read_entries(log.first + start, log.first + end, max_bytes=MAX_PAGE_BYTES)
+            return _make_page(tail.head, log, read_frontier(transaction, log.first, start), tuple(entries))
+
+
+_BEFORE_FOUNDING: Final = LogPage(origin="", start=0, entries=(), is_last=True)
+
+
+def _find_page(tail: _Tail | None, origin: str | None, start: int) -> LogPage | None:
+    if tail is None:
+        return _BEFORE_FOUNDING
+    log, start = _place_of(tail.head, origin, start)
+    skipped = start - tail.trees[0].size
+    if log.first != tail.head.state.first or skipped < 0:
+        return None
+    return _make_page(tail.head, log, tail.trees[skipped], tail.entries[skipped:])
+
+
+def _place_of(head: Head, origin: str | None, start: int) -> tuple[StoredLog, int]:
+    """Whoever is ahead of the present log gets its signed end, and so sees that the coordinator is behind."""
+    logs = head.logs
+    if not origin:
+        return logs[0], 0
+    for log, following in pairwise(logs):
+        if log.origin == origin:
+            return (log, max(0, start)) if start < log.size else (following, 0)
+    present = logs[-1]
+    return present, min(max(0, start), present.size) if present.origin == origin else present.size
+
+
+def _make_page(head: Head, log: StoredLog, before: Frontier, entries: tuple[bytes, ...]) -> LogPage:
+    ends_log = before.size + len(entries) == log.size
+    return LogPage(
+        origin=log.origin,
+        start=before.size,
+        entries=entries,
+        frontier=before.nodes,
+        checkpoint=log.checkpoint if ends_log else b"",
+        is_last=ends_log and log.first == head.state.first,
+    )

@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Bundles and the status file, as bytes."""
+
+import threading
+from datetime import datetime, timedelta
+from functools import partial
+from typing import Final
+
+from coordinator.log.head import Head
+from coordinator.log.tree import prove
+from coordinator.storage.transaction import Transaction
+from coordinator.writer.writer import Writer
+from quorumseal.kernel.documents import write_file, write_payload
+from quorumseal.kernel.status import StatusFile
+from quorumseal.proofs.signatures.dsse import sign_payload
+from quorumseal.rules.cases import Case
+from quorumseal.rules.publication import make_bundle, make_status
+
+STATUS_NAME: Final = "status.json"
+SIGNED_ANEW_AFTER: Final = timedelta(hours=1)
+_PLAUSIBLE_SILENCE: Final = (timedelta(days=1), timedelta(days=30))
+"""A status is fresh for longer than the first, and is of no use after the second without a witness."""
+
+
+def write_bundle(case: Case, transaction: Transaction) -> bytes:
+    """This is where an attester adds its notes."""
+    return write_file(make_bundle(case, transaction, partial(prove, transaction)))
+
+
+class StatusSigner:
+    """Signs a status once for all who ask at the same time.  Any thread may."""
+
+    def __init__(self, writer: Writer) -> None:
+        self._writer = writer
+        self._turn = threading.Lock()
+        self._signed: tuple[Head, datetime, bytes | None] | None = None
+
+    def find_status(self) -> tuple[Head | None, bytes | None]:
+        """Return the head and its status file; there is none before witnesses have seen a status entry."""
+        with self._turn:
+            self._writer.require_serving()
+            head = self._writer.head
+            if head is None:
+                return None, None
+            # A fresh date on a log that was set back would hide the revocations that it has lost.
+            if refusal := self._writer.find_reason_not_to_sign():
+                raise refusal
+            at = self._date_for(head)
+            if self._signed is not None:
+                signed_head, signed_at, status = self._signed
+                if signed_head.checkpoint == head.checkpoint and abs(at - signed_at) < SIGNED_ANEW_AFTER:
+                    return head, status
+            self._signed = head, at, self._sign(head, at)
+            return head, self._signed[2]
+
+    def _date_for(self, head: Head) -> datetime:
+        """Consumers refuse a date in the future.  So trust an unconfirmed clock only where it is needed."""
+        now, newest = self._writer.clock.now(), head.state.ledger.at
+        shortest, longest = _PLAUSIBLE_SILENCE
+        return now if self._writer.clock.has_agreed or shortest < now - newest <= longest else newest
+
+    def _sign(self, head: Head, at: datetime) -> bytes | None:
+        with self._writer.storage.reading(head.state.size) as transaction:
+            found = make_status(head.state, transaction, partial(prove, transaction), at=at)
+        if found is None:
+            return None
+        signed, status = found
+        key = self._writer.keys.key_for(head.state.policy.log)
+        return write_file(StatusFile(signed=signed, status=sign_payload(write_payload(status), key)))

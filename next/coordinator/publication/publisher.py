@@ -1,0 +1,145 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Brings each place of publication up to the writer's head, and tries again until it is there."""
+
+import threading
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from coordinator.log.head import Head
+from coordinator.process.threads import Worker
+from coordinator.publication.documents import STATUS_NAME, StatusSigner, write_bundle
+from coordinator.publication.folder import Folder
+from coordinator.storage.transaction import Transaction
+from coordinator.writer.writer import Writer
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules.cases import Case, load_case
+from quorumseal.rules.publication import bundle_name
+from quorumseal.wire.link import Published
+
+MAX_DELIVERY_WAIT_SECONDS: Final = 2.0
+_BOOKMARK_NAME: Final = ".quorumseal-delivered"
+_IDLE_SECONDS: Final = 10.0
+_REST_FACTOR: Final = 4
+"""Python runs one thread at a time: a place takes a fifth of it at most, however long the status is."""
+
+
+def witnessed_since(history: Transaction, position: int) -> list[Case]:
+    raise NotImplementedError
+
+
+class Publisher:
+    """Answers callers, and has a thread for each place: one that hangs stops no other."""
+
+    def __init__(self, writer: Writer, folders: Sequence[Path]) -> None:
+        self._writer = writer
+        self._statuses = StatusSigner(writer)
+        self._deliveries = [Delivery(writer, self._statuses, Folder(path.absolute())) for path in folders]
+
+    def start(self) -> None:
+        for delivery in self._deliveries:
+            self._writer.watch(delivery.wake)
+            delivery.worker.start()
+
+    def close(self) -> None:
+        for delivery in self._deliveries:
+            delivery.worker.close(seconds=MAX_DELIVERY_WAIT_SECONDS)
+
+    def obstacles(self) -> list[ExplainedError]:
+        return [*filter(None, (delivery.obstacle for delivery in self._deliveries))]
+
+    def get_published(self, request: str | None) -> Published:
+        """Return the bundle of a witnessed ceremony with the status file; for None, the status file alone."""
+        head, status = self._statuses.find_status()
+        if head is None or status is None:
+            raise Refusal("status.missing" if request is None else "bundle.missing")
+        name, bundle = "", b""
+        if request is not None:
+            with self._writer.storage.reading(head.state.size) as transaction:
+                case = load_case(transaction, request)
+                require(case.is_witnessed, "bundle.missing")
+                name, bundle = bundle_name(case), write_bundle(case, transaction)
+        end = time.monotonic() + MAX_DELIVERY_WAIT_SECONDS
+        places = (each.find_place(head, name, bundle, until=end) for each in self._deliveries)
+        return Published(bundle_name=name, bundle=bundle, status=status, places=tuple(filter(None, places)))
+
+
+class Delivery:
+    """Keeps one folder up to date.
+
+    The folder itself has the bookmark that says how far it is.  So one that is new, emptied, or on a
+    standby's own disk is filled from the beginning.
+    """
+
+    def __init__(self, writer: Writer, statuses: StatusSigner, folder: Folder) -> None:
+        self._writer, self._statuses, self._folder = writer, statuses, folder
+        self.worker = Worker(f"publisher to {folder.path}", self._work)
+        self.obstacle: ExplainedError | None = None
+        self._reached = 0
+        self._moved = threading.Condition()
+
+    def wake(self, _: Head) -> None:
+        self.worker.wake()
+
+    def find_place(self, head: Head, name: str, bundle: bytes, *, until: float) -> str | None:
+        """Return the path of a bundle, or of the status, if it is there by then."""
+        with self._moved:
+            self._moved.wait_for(
+                lambda: self._reached >= head.state.size or self.obstacle, until - time.monotonic()
+            )
+        with suppress(ExplainedError):
+            if self._reached >= head.state.size and (not name or self._folder.has(name, bundle)):
+                return str(self._folder.path / (name or STATUS_NAME))
+        return None
+
+    def _work(self) -> float:
+        if not self._writer.is_serving or self._writer.find_reason_not_to_sign():
+            return 1.0
+        began = time.thread_time()
+        try:
+            reached, obstacle = self._deliver(), None
+        except ExplainedError as refusal:
+            reached, obstacle = self._reached, refusal
+        is_new = obstacle is not None and self.obstacle is None
+        with self._moved:
+            self._reached, self.obstacle = reached, obstacle
+            self._moved.notify_all()
+        self.worker.rest(_REST_FACTOR * (time.thread_time() - began))
+        if obstacle is not None and is_new:
+            raise obstacle  # for the running log, once
+        return _IDLE_SECONDS if obstacle is None else 1.0
+
+    def _deliver(self) -> int:
+        head, status = self._statuses.find_status()
+        if head is None:
+            return 0
+        # The status first: beside an older one, verifiers would refuse a new bundle.
+        if status is not None and not self._folder.has(STATUS_NAME, status):
+            self._folder.replace(STATUS_NAME, status)
+        with self._writer.storage.reading(head.state.size) as transaction:
+            cases = witnessed_since(transaction, self._read_bookmark(transaction))
+            for case in cases:
+                self._folder.add(bundle_name(case), write_bundle(case, transaction))
+            if cases:
+                self._folder.replace(_BOOKMARK_NAME, _bookmark_at(transaction, head.state.size))
+        return head.state.size
+
+    def _read_bookmark(self, transaction: Transaction) -> int:
+        """It names the entry before it, so one of another history counts for nothing."""
+        found = self._folder.find(_BOOKMARK_NAME, 200) or b""
+        number = found.partition(b" ")[0]
+        position = int(number) if number.isdigit() else 0
+        return (
+            position
+            if 0 < position <= transaction.size and found == _bookmark_at(transaction, position)
+            else 0
+        )
+
+
+def _bookmark_at(transaction: Transaction, position: int) -> bytes:
+    leaf = transaction.read_nodes([position - 1])[position - 1]
+    return f"{position} {digest_of(leaf)}\n".encode()

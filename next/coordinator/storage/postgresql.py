@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Connections to PostgreSQL: they refuse a server that could forget what it confirmed."""
+
+import os
+import socket
+from collections.abc import Iterator, Mapping, MutableSet
+from contextlib import contextmanager, suppress
+from typing import Any, Final
+from weakref import WeakSet
+
+from sqlalchemy import Engine, create_engine, event
+from sqlalchemy.engine import URL
+
+from quorumseal.cli.refusals import ExplainedError
+
+MAX_SILENCE_SECONDS: Final = 5
+"""After this many seconds of silence, PostgreSQL ends a writer's session."""
+# With one of these off, a server that loses power may lose what it confirmed.
+_MUST_BE_ON: Final = ("fsync", "full_page_writes", "synchronous_commit")
+_NETWORK: Final = {
+    "connect_timeout": MAX_SILENCE_SECONDS,
+    "tcp_user_timeout": 1000 * MAX_SILENCE_SECONDS,  # ends a connection that does not deliver queries
+    "keepalives_idle": 2,  # notices a dead server while a query runs
+    "keepalives_interval": 1,
+    "keepalives_count": 3,
+}
+WRITE_TIMEOUTS: Final = {
+    "lock_timeout": 3,  # a statement can wait twice, and still end before GIVE_UP_SECONDS
+    "idle_in_transaction_session_timeout": MAX_SILENCE_SECONDS,
+    "tcp_user_timeout": MAX_SILENCE_SECONDS,
+}
+"""Seconds, for sessions that write: a client that freezes in a transaction must not stop others."""
+
+
+class Connections:
+    """All connections of one process to a PostgreSQL database."""
+
+    def __init__(self, url: URL) -> None:
+        self._url = url
+        self._open: MutableSet[Any] = WeakSet()
+
+    def engine(self, settings: Mapping[str, int], **pool: Any) -> Engine:
+        """Return a pool of connections; ``settings`` are those of each session, in seconds."""
+        options = {key: value for key, value in _NETWORK.items() if key not in self._url.query}
+        try:
+            engine = create_engine(self._url, connect_args=options, hide_parameters=True, **pool)
+        except ImportError:
+            raise ExplainedError(
+                "usage.extra",
+                "the driver for PostgreSQL is not installed",
+                "Install it: pip install 'quorumseal[coordinator,postgresql]'",
+            ) from None
+
+        @event.listens_for(engine, "connect")
+        def on_connect(connection: Any, _: object) -> None:
+            self._open.add(connection)
+            with closed_on_refusal(connection), connection.cursor() as cursor:
+                _require_durable(cursor)
+                for setting, seconds in settings.items():
+                    cursor.execute(f"SET {setting} = {1000 * seconds}")
+                connection.commit()  # a rollback would undo the settings
+
+        return engine
+
+    def cut(self) -> None:
+        """End every connection at once: a thread that waits for an answer gets an error instead."""
+        for connection in [*self._open]:
+            with suppress(Exception), socket.socket(fileno=os.dup(connection.fileno())) as line:
+                line.shutdown(socket.SHUT_RDWR)
+
+
+def _require_durable(cursor: Any) -> None:
+    for name in _MUST_BE_ON:
+        if cursor.execute(f"SHOW {name}").fetchone() == ("off",):
+            raise ExplainedError(
+                "coordinator.storage_unsafe",
+                f"PostgreSQL has {name} = off: it could forget what it confirmed",
+                f"Set {name} = on in postgresql.conf, or for this user.",
+            )
+
+
+@contextmanager
+def closed_on_refusal(connection: Any) -> Iterator[None]:
+    try:
+        yield
+    except BaseException:
+        connection.close()
+        raise

@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sessions of a PostgreSQL database: which coordinator writes, and which session has locked the log."""
+
+from datetime import datetime
+from typing import Final
+
+from sqlalchemy import Connection, func, select
+
+from quorumseal.value import Value
+
+WRITER_LOCK: Final = int.from_bytes(b"writer")
+"""Held by the one coordinator that writes, as long as its session lasts."""
+TURN_LOCK: Final = int.from_bytes(b"quorums")
+"""Held by each transaction that writes."""
+PROGRAM_NAME: Final = "quorumseal on "
+"""A coordinator's name in PostgreSQL; its machine follows."""
+_COORDINATORS: Final = f"""
+    SELECT substr(application_name, {len(PROGRAM_NAME) + 1}), EXISTS (
+        SELECT FROM pg_locks WHERE pg_locks.pid = pg_stat_activity.pid AND locktype = 'advisory' AND granted
+        AND (classid, objid) = ({WRITER_LOCK >> 32}::oid, {WRITER_LOCK & 0xFFFFFFFF}::oid))
+    FROM pg_stat_activity WHERE datname = current_database()
+    AND starts_with(application_name, '{PROGRAM_NAME}')
+    ORDER BY backend_start"""  # noqa: S608 - constants
+_OTHERS: Final = f"""
+    SELECT FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()
+    AND starts_with(application_name, '{PROGRAM_NAME}')"""
+_LOCK_HOLDER: Final = f"""
+    SELECT pid, application_name, xact_start FROM pg_locks JOIN pg_stat_activity USING (pid)
+    WHERE datname = current_database() AND granted AND mode <> 'AccessShareLock'
+    AND (relation = 'head'::regclass OR objid = {TURN_LOCK & 0xFFFFFFFF}::oid)
+    ORDER BY xact_start LIMIT 1"""  # noqa: S608 - constants
+
+
+class RunningCoordinator(Value, kw_only=False):
+    """A coordinator that is connected to a database."""
+
+    machine: str
+    writes: bool
+
+
+def read_coordinators(connection: Connection) -> list[RunningCoordinator]:
+    return [RunningCoordinator(*row) for row in connection.exec_driver_sql(_COORDINATORS)]
+
+
+def has_other_coordinator(connection: Connection) -> bool:
+    """Whether another coordinator is connected whose clock agrees with the database's."""
+    return connection.exec_driver_sql(_OTHERS).first() is not None
+
+
+class LockHolder(Value, kw_only=False):
+    """A session that has locked the head of the log."""
+
+    pid: int
+    program: str
+    since: datetime
+
+    def __str__(self) -> str:
+        program = self.program or "a program without a name"
+        return f"session {self.pid} ({program}) has locked the log since {self.since:%H:%M:%S %Z}"
+
+
+def read_lock_holder(connection: Connection) -> LockHolder | None:
+    row = connection.exec_driver_sql(_LOCK_HOLDER).first()
+    return None if row is None else LockHolder(*row)
+
+
+def read_clock(connection: Connection) -> datetime:
+    now: datetime = connection.execute(select(func.clock_timestamp())).scalar_one()
+    return now

@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The work of one transaction: each piece is taken whole or not at all, and one checkpoint covers them."""
+
+import logging
+from collections.abc import Callable
+from datetime import datetime
+
+from coordinator.log.head import Head, move_head
+from coordinator.storage.failures import DriverError
+from coordinator.storage.location import remember_location
+from coordinator.storage.transaction import Transaction
+from coordinator.writer.log_keys import LogKeys
+from quorumseal.proofs.log.note import sign_checkpoint
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules.state import LogState
+from quorumseal.rules.step import Step
+from quorumseal.value import Value
+
+_log = logging.getLogger(__name__)
+
+
+class Batch(Value):
+    """What a piece of work gets: several share one transaction, and one instant."""
+
+    step: Step
+    transaction: Transaction
+
+
+class OpenBatch:
+    """A transaction while work is done in it."""
+
+    def __init__(
+        self,
+        transaction: Transaction,
+        head: Head | None,
+        keys: LogKeys,
+        check_may_append: Callable[[bool], None],
+        *,
+        at: datetime,
+    ) -> None:
+        """``check_may_append`` is told whether the entries begin a log."""
+        self._transaction, self._head, self._keys, self._at = transaction, head, keys, at
+        self._check_may_append = check_may_append
+        self.state = None if head is None else head.state
+        self._ends: dict[str, LogState] = {}
+        """By its origin, the last state of each log that has grown."""
+
+    def run(self, work: Callable[[Batch], object]) -> object:
+        """Return what the work returns or raises.  A defect, too, is the answer of its own caller only."""
+        step = Step(self.state, self._transaction, at=self._at)
+        try:
+            with self._transaction.attempt():
+                result = work(Batch(step=step, transaction=self._transaction))
+                if step.state is not None and (self.state is None or step.state.size != self.state.size):
+                    self._take(step.state)
+        except DriverError:
+            raise
+        except Exception as error:
+            if not isinstance(error, Refusal):
+                _log.exception("unforeseen error in a piece of work, of which nothing is written")
+            return error
+        return result
+
+    def seal(self) -> Head | None:
+        """Sign and store what has been added."""
+        head = self._head
+        for state in self._ends.values():
+            checkpoint = sign_checkpoint(state.checkpoint, self._keys.key_for(state.policy.log))
+            if head is not None and head.state.first != state.first:
+                remember_location(self._transaction.connection)  # the root has vouched for this beginning
+            head = move_head(self._transaction, head, state, checkpoint)
+        return head
+
+    def _take(self, state: LogState) -> None:
+        before, origin = self.state, state.policy.log.origin
+        begins_log = before is None or before.first != state.first
+        if before is not None and begins_log:
+            if state.first != before.size:
+                raise ValueError("work that begins a log writes nothing into the one before")
+            # Readers find their place by the origin.
+            require(self._head is None or self._head.find_log(origin) is None, "log.policy")
+        self._check_may_append(before is not None and begins_log)
+        self._keys.key_for(state.policy.log)
+        self.state = self._ends[origin] = state
