@@ -83,7 +83,7 @@ class Agent:
         trust = self.home.read_trust()
         if trust is None:
             reason = f"You have not finished joining {self.settings.organisation}"
-            raise ExplainedError("home.unconfirmed", reason, f"Go on: {self.home.command('join')}")
+            raise ExplainedError("home.unconfirmed", reason, "Go on:", command=self.home.command("join"))
         return trust
 
     @property
@@ -92,7 +92,7 @@ class Agent:
         state = self.replica.state or self._refresh()
         if state is None:
             reason = "This machine has not read the log yet"
-            raise ExplainedError("home.empty", reason, f"Read it: {self.home.command('list')}")
+            raise ExplainedError("home.empty", reason, "Read it:", command=self.home.command("list"))
         return state
 
     def warn(self, text: str) -> None:
@@ -125,7 +125,7 @@ class Agent:
             if refusal.code.startswith(("usage.", "parcel.", "home.unconfirmed")) or self._refresh() is None:
                 raise
             self.stale = troubles.explain(refusal)
-        self.warn(f"{self.stale.reason}. {self.stale.next_step}")
+        self.warn(f"{self.stale.reason}. {self.stale.next_step} {self.stale.command}".rstrip())
         self.warn(f"This machine knows the log only up to {time_text(self.state.ledger.at)}.")
         self.journal.warn_of_unarrived(self.state)
         return self.state
@@ -184,7 +184,9 @@ class Agent:
         state, cases = self.state, cases_of(self.history, product, version)
         if not cases:
             reason = f"Nobody has asked for {product} {version}"
-            raise ExplainedError("release.unknown", reason, f"See what there is: {self.home.command('list')}")
+            raise ExplainedError(
+                "release.unknown", reason, "See what there is:", command=self.home.command("list")
+            )
         attachments = self.attachments(digests_to_read(cases))
         return make_record(cases, state, self.history, attachments, at=datetime.now(UTC))
 
@@ -233,8 +235,9 @@ class Agent:
         if listed := self._find_listed(self.state):
             return listed[1]
         reason = f"The policy lists no key of this machine for {self.settings.name}"
-        next_step = f"See who may sign, and what is proposed: {self.home.command('policy show')}"
-        raise ExplainedError("key.unlisted", reason, next_step)
+        raise ExplainedError(
+            "key.unlisted", reason, "See who may sign:", command=self.home.command("policy show")
+        )
 
     def open_signing_key(self) -> PrivateKey:
         """Open that key, once for each process; before the policy lists one, the key of the settings."""

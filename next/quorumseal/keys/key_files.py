@@ -90,7 +90,7 @@ def read_secret(path: str) -> bytes:
     with open_plain_file(path) as file:
         if os.fstat(file.fileno()).st_mode & 0o077:
             reason = f"{as_word(path)} is secret, but others on this machine can reach it"
-            raise ExplainedError("key.exposed", reason, f"Run chmod 600 {as_word(path)}")
+            raise ExplainedError("key.exposed", reason, "Close it:", command=f"chmod 600 {as_word(path)}")
         return file.read(_MAX_SECRET_BYTES)
 
 

@@ -34,7 +34,7 @@ def resolve_source(text: str, folder: Path) -> str:
 def open_key(source: str, passphrase: Callable[[], bytes]) -> PrivateKey:
     """Open a key; ask only if that is needed.  The ssh-agent signs for a file of OpenSSH that it has."""
     if source.startswith(SSH_AGENT):
-        return _require_in_agent(source.removeprefix(SSH_AGENT), "ssh-add (for a token: ssh-add -s LIBRARY)")
+        return _require_in_agent(source.removeprefix(SSH_AGENT), "ssh-add")
     file = read_key_file(source)
     if not file.public.is_plain:
         return _require_in_agent(file.public.fingerprint, f"ssh-add {as_word(source)}")
@@ -105,4 +105,6 @@ def _require_in_agent(fingerprint: str, how_to_add: str) -> SshAgentKey:
         return key
     start = "" if os.environ.get("SSH_AUTH_SOCK") else 'eval "$(ssh-agent)" && '
     reason = f"No ssh-agent here has the key {as_word(fingerprint)}"
-    raise ExplainedError("key.ssh_agent", reason, f"Add it, and try again: {start}{how_to_add}")
+    raise ExplainedError(
+        "key.ssh_agent", reason, "Add it (from a token: with -s LIBRARY):", command=start + how_to_add
+    )

@@ -81,8 +81,8 @@ class Home:
     def read_settings(self) -> AgentSettings:
         if not self.has_joined:
             reason = f"Nobody has joined in {as_word(str(self.folder))}"
-            next_step = f"Name your home with --home, or join with your invitation: {self.command('join')}"
-            raise ExplainedError("usage.home", reason, next_step)
+            next_step = "Name your home with --home, or join with your invitation:"
+            raise ExplainedError("usage.home", reason, next_step, command=self.command("join"))
         with reading_settings(self.settings_file) as fields:
             return AgentSettings(
                 name=check_name(fields.text("name")),

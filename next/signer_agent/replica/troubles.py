@@ -1,15 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """What can be wrong between an agent and its log, and the way on."""
 
+from typing import Final
+
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.refusal import Refusal
 from quorumseal.terminal.foreign_text import as_word
 from signer_agent.home.home import Home
 
+_PASSING: Final = ("coordinator.", "log.", "limit.", "caller.")
+_WRITE_COPY: Final = "fetch --log log.parcel"
+
 
 def is_passing(refusal: Refusal) -> bool:
     """Whether the fault lies with the coordinator or its log, and not with what was sent to it."""
-    return refusal.code.startswith(("coordinator.", "log.")) and refusal.code != "coordinator.refused"
+    return refusal.code.startswith(_PASSING) and refusal.code != "coordinator.refused"
 
 
 def explain(refusal: Refusal) -> ExplainedError:
@@ -27,14 +32,14 @@ def withheld() -> ExplainedError:
 
 def behind(home: Home) -> ExplainedError:
     reason = "The coordinator has lost entries of the log that this machine has"
-    next_step = f"Its operator can restore them from your copy: {_copy_command(home)}"
-    return ExplainedError("log.behind", reason, next_step)
+    next_step = "Its operator can restore them from your copy:"
+    return ExplainedError("log.behind", reason, next_step, command=home.command(_WRITE_COPY))
 
 
 def forked(home: Home) -> ExplainedError:
     reason = "The coordinator has signed two histories, so this agent signs nothing until there is a new log"
-    next_step = f"Warn your colleagues, and give auditor and operator the proof: {_copy_command(home)}"
-    return ExplainedError("log.fork", reason, next_step)
+    next_step = "Warn your colleagues, and give your auditor and the operator the proof:"
+    return ExplainedError("log.fork", reason, next_step, command=home.command(_WRITE_COPY))
 
 
 def unproved(what: str) -> ExplainedError:
@@ -52,8 +57,11 @@ def broken_rule(refusal: Refusal, home: Home) -> ExplainedError:
         reason = "The coordinator's new policy leaves out releases or revocations that this machine has seen"
     else:
         reason = f"The coordinator's log breaks a rule ({refusal.code}), so nothing new was kept"
-    next_step = f"Tell its operator and your auditor, and give them your copy: {_copy_command(home)}"
-    return ExplainedError("log.broken", reason, next_step, facts={"rule": refusal.code})
+    next_step, command = (
+        "Tell its operator and your auditor, and give them your copy:",
+        home.command(_WRITE_COPY),
+    )
+    return ExplainedError("log.broken", reason, next_step, command=command, facts={"rule": refusal.code})
 
 
 def from_the_future() -> ExplainedError:
@@ -72,20 +80,14 @@ def foreign_log(organisation: str) -> ExplainedError:
 
 
 def foreign_replica(home: Home) -> ExplainedError:
-    reason = f"{as_word(str(home.replica_file))} is another organisation's, or older than your trust.json"
-    return ExplainedError("home.foreign", reason, _start_anew(home))
+    return _start_anew(home, "home.foreign", "is not of the organisation that your trust.json names")
 
 
 def damaged(home: Home) -> ExplainedError:
-    return ExplainedError("home.damaged", f"{as_word(str(home.replica_file))} is damaged", _start_anew(home))
+    return _start_anew(home, "home.damaged", "is damaged")
 
 
-def _start_anew(home: Home) -> str:
+def _start_anew(home: Home, code: str, fault: str) -> ExplainedError:
     file = as_word(str(home.replica_file))
-    return (
-        f"Move it away; the next command reads the log anew. Sign again what was unsent: mv {file} {file}.old"
-    )
-
-
-def _copy_command(home: Home) -> str:
-    return home.command("fetch --log log.parcel")
+    next_step = "Move it away: the next command reads the log anew. Sign again what had not arrived."
+    return ExplainedError(code, f"{file} {fault}", next_step, command=f"mv {file} {file}.old")

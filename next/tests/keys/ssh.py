@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""OpenSSH's own programs, with a software authenticator and a software token behind them."""
+
+import os
+import shutil
+import subprocess
+import tempfile
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+SOFTHSM = "/usr/lib/softhsm/libsofthsm2.so"
+_SECURITY_KEY = "lib/openssh/regress/misc/sk-dummy/sk-dummy.so"
+
+
+def run(*words: str | Path, **environment: str) -> str:
+    if shutil.which(words[0]) is None:
+        pytest.skip(f"keys, for want of {words[0]}")
+    done = subprocess.run(words, env=os.environ | environment, capture_output=True, text=True, check=True)
+    return done.stdout
+
+
+def make_key(path: Path, kind: str = "ed25519", passphrase: str = "", *more: str) -> str:
+    run("ssh-keygen", "-q", "-a", "1", "-t", kind, "-N", passphrase, "-f", path, *more)
+    return str(path)
+
+
+def add_to_agent(folder: Path, answer: str, *words: str) -> None:
+    asker = folder / "ask"
+    asker.write_text(f"#!/bin/sh\necho {answer}\n")
+    asker.chmod(0o700)
+    run("ssh-add", "-q", *words, SSH_ASKPASS=str(asker), SSH_ASKPASS_REQUIRE="force")
+
+
+def find_authenticator() -> str:
+    """It is installed, or unpacked beside a folder of the PATH."""
+    places = (Path(folder).parent / _SECURITY_KEY for folder in os.get_exec_path())
+    found = next((place for place in places if place.exists()), None)
+    return str(found.resolve()) if found else pytest.skip("security keys, for want of sk-dummy.so")
+
+
+@contextmanager
+def running_agent(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    """Yield a folder with a short name: a socket's path has room for a hundred letters."""
+    if shutil.which("ssh-agent") is None:
+        pytest.skip("keys, for want of ssh-agent")
+    with tempfile.TemporaryDirectory() as name:
+        place = Path(name, "socket")
+        monkeypatch.setenv("SSH_AUTH_SOCK", str(place))
+        monkeypatch.setenv("SOFTHSM2_CONF", f"{name}/softhsm.conf")
+        with subprocess.Popen(
+            ["ssh-agent", "-D", "-a", place, "-P", "/*"], stdout=subprocess.DEVNULL
+        ) as agent:
+            try:
+                while not place.exists() and agent.poll() is None:
+                    time.sleep(0.01)
+                yield Path(name)
+            finally:
+                agent.terminate()

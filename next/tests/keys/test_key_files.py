@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.keys import sources
+from quorumseal.keys.sources import (
+    create_key_file,
+    find_own_keys,
+    open_key,
+    open_plain_key,
+    read_public_key,
+    resolve_source,
+    unlock_key,
+)
+from quorumseal.proofs.signatures.keys import PublicKey
+from tests.keys.ssh import make_key, run
+
+
+def code_of(action: Callable[[], object]) -> str:
+    with pytest.raises(ExplainedError) as refused:
+        action()
+    return refused.value.code
+
+
+def never() -> bytes:
+    raise AssertionError("nobody should be asked")
+
+
+@pytest.mark.parametrize("passphrase", [None, pytest.param(b"secret", marks=pytest.mark.slow)])
+def test_a_new_key_is_its_owners_alone_and_openssl_reads_it(tmp_path: Path, passphrase: bytes | None) -> None:
+    file = tmp_path / "key"
+    made = create_key_file(str(file), passphrase)
+    assert file.stat().st_mode & 0o777 == 0o600
+    assert read_public_key(str(file)) == made.public
+    assert open_key(str(file), (lambda: passphrase) if passphrase else never).sign(b"x") == made.sign(b"x")
+    pem = run("openssl", "pkey", "-in", file, "-passin", "pass:secret", "-pubout")
+    assert PublicKey.from_pem(pem) == made.public
+
+
+def test_a_key_is_never_written_over_another_nor_behind_an_empty_passphrase(tmp_path: Path) -> None:
+    first = create_key_file(str(tmp_path / "key"), None)
+    assert code_of(lambda: create_key_file(str(tmp_path / "key"), None)) == "usage.file"
+    assert code_of(lambda: create_key_file(str(tmp_path / "other"), b"")) == "usage.passphrase"
+    assert [each.name for each in tmp_path.iterdir()] == ["key"]
+    assert open_plain_key(tmp_path / "key").public == first.public
+
+
+@pytest.mark.parametrize("kind", ["ed25519", "ecdsa"])
+@pytest.mark.parametrize("passphrase", ["", "secret"])
+def test_a_file_of_openssh_signs_without_an_ssh_agent(tmp_path: Path, kind: str, passphrase: str) -> None:
+    source = make_key(tmp_path / "key", kind, passphrase)
+    public = read_public_key(source)
+    assert public.fingerprint in run("ssh-keygen", "-l", "-f", source)
+    public.verify(open_key(source, passphrase.encode if passphrase else never).sign(b"x"), b"x")
+
+
+def test_a_person_has_three_tries_and_a_file_has_one(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    source, typed = make_key(tmp_path / "key", passphrase="secret"), [b"a", b"", b"secret", b"a", b"b", b"c"]
+    monkeypatch.setattr(sources, "read_passphrase", lambda _file, _prompt: typed.pop(0))
+    assert unlock_key(source, None).public == read_public_key(source)
+    assert code_of(lambda: unlock_key(source, None)) == "key.passphrase"
+
+    file = tmp_path / "passphrase"
+    file.write_text("secret\r\nmore")
+    file.chmod(0o640)
+    assert code_of(lambda: unlock_key(source, file)) == "key.exposed"
+    file.chmod(0o600)
+    assert unlock_key(source, file).public == read_public_key(source)
+    assert code_of(lambda: open_plain_key(Path(source))) == "key.unusable"
+
+
+@pytest.mark.parametrize("mode", [0o640, 0o604, 0o620])
+def test_a_key_that_others_can_reach_is_refused(tmp_path: Path, mode: int) -> None:
+    create_key_file(str(tmp_path / "key"), None)
+    (tmp_path / "key").chmod(mode)
+    assert code_of(lambda: open_plain_key(tmp_path / "key")) == "key.exposed"
+
+
+@pytest.mark.slow
+def test_a_file_that_shows_another_public_key_than_it_holds_is_refused(tmp_path: Path) -> None:
+    file, other = tmp_path / "key", create_key_file(str(tmp_path / "other"), None)
+    made = create_key_file(str(file), b"secret")
+    file.write_bytes(file.read_bytes().replace(made.public.to_pem(), other.public.to_pem()))
+    assert code_of(lambda: open_key(str(file), lambda: b"secret")) == "key.unusable"
+
+
+@pytest.mark.parametrize("made", [("rsa", "", "-b", "1024"), ("ecdsa", "", "-b", "384")])
+def test_other_kinds_of_keys_are_refused(tmp_path: Path, made: tuple[str, ...]) -> None:
+    assert code_of(lambda: open_key(make_key(tmp_path / "key", *made), never)) == "key.unusable"
+
+
+@pytest.mark.slow
+def test_no_damage_to_a_key_file_ends_in_a_traceback(tmp_path: Path) -> None:
+    create_key_file(str(tmp_path / "ours"), None)
+    for file in tmp_path / "ours", Path(make_key(tmp_path / "theirs")):
+        whole = file.read_bytes()
+        for index in range(len(whole)):
+            for damaged in whole[:index], whole[:index] + b"A" + whole[index + 1 :]:
+                file.write_bytes(damaged)
+                with suppress(ExplainedError):
+                    open_key(str(file), lambda: b"secret")
+
+
+def test_the_usual_ssh_key_is_found_without_an_ssh_agent(tmp_path: Path) -> None:
+    (tmp_path / ".ssh").mkdir()
+    assert find_own_keys() == []
+    source = make_key(tmp_path / ".ssh" / "id_ed25519", passphrase="secret")
+    assert find_own_keys() == [source]
+
+
+@pytest.mark.parametrize(
+    ("typed", "source"),
+    [
+        ("key", "/there/key"),
+        ("/keys/id.pub", "/keys/id"),
+        ("SHA256:abc", "ssh-agent:SHA256:abc"),
+        ("ssh-agent:SHA256:abc", "ssh-agent:SHA256:abc"),
+    ],
+)
+def test_a_source_works_from_any_folder(typed: str, source: str) -> None:
+    assert resolve_source(typed, Path("/there")) == source

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+import socket
+import tempfile
+import threading
+from pathlib import Path
+
+import pytest
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.keys.sources import find_own_keys, open_key, read_public_key
+from quorumseal.keys.ssh_agent import SshAgentKey, list_agent_keys
+from quorumseal.proofs.signatures.encodings import ssh_string
+from quorumseal.proofs.signatures.keys import Scheme
+from tests.keys.ssh import SOFTHSM, add_to_agent, find_authenticator, make_key, run
+from tests.keys.test_key_files import never
+from tests.stage.keys import secret
+
+
+def scheme_that_signs(source: str) -> Scheme:
+    public = read_public_key(source)
+    public.verify(open_key(source, never).sign(b"statement"), b"statement")
+    return public.scheme
+
+
+@pytest.mark.parametrize(("kind", "scheme"), [("ed25519", Scheme.ED25519), ("ecdsa", Scheme.ECDSA_P256)])
+def test_the_ssh_agent_signs_for_a_fingerprint_or_a_file(ssh_agent: Path, kind: str, scheme: Scheme) -> None:
+    file = make_key(ssh_agent / "key", kind, "secret")
+    add_to_agent(ssh_agent, "secret", file, make_key(ssh_agent / "rsa", "rsa", "", "-b", "1024"))
+    (source,) = find_own_keys()
+    assert source.removeprefix("ssh-agent:") in run("ssh-add", "-l")
+    assert scheme_that_signs(source) == scheme_that_signs(file) == scheme
+
+    key = open_key(source, never)
+    run("ssh-add", "-D")
+    with pytest.raises(ExplainedError, match="did not sign"):
+        key.sign(b"statement")
+    with pytest.raises(ExplainedError, match="No ssh-agent here has the key"):
+        open_key(source, never)
+
+
+@pytest.mark.parametrize(
+    ("kind", "scheme"), [("ed25519-sk", Scheme.SECURITY_KEY_ED25519), ("ecdsa-sk", Scheme.SECURITY_KEY_P256)]
+)
+def test_a_security_key_signs_through_the_ssh_agent(ssh_agent: Path, kind: str, scheme: Scheme) -> None:
+    file = make_key(ssh_agent / "key", kind, "", "-w", find_authenticator())
+    with pytest.raises(ExplainedError) as refused:
+        open_key(file, never)
+    assert refused.value.command == f"ssh-add {file}"
+    run("ssh-add", "-q", "-S", find_authenticator(), file)
+    assert scheme_that_signs(file) == scheme
+
+
+def test_a_security_key_that_needs_no_touch_signs_nothing(ssh_agent: Path) -> None:
+    file = make_key(
+        ssh_agent / "key", "ed25519-sk", "", "-w", find_authenticator(), "-O", "no-touch-required"
+    )
+    run("ssh-add", "-q", "-S", find_authenticator(), file)
+    with pytest.raises(ExplainedError, match="does not hold"):
+        open_key(file, never).sign(b"statement")
+
+
+@pytest.mark.slow
+def test_a_token_signs_through_the_ssh_agent(ssh_agent: Path) -> None:
+    (ssh_agent / "softhsm.conf").write_text(f"directories.tokendir = {ssh_agent}\n")
+    file = make_key(ssh_agent / "key", "ecdsa", "", "-m", "PKCS8")
+    for words in "--init-token --free --so-pin=123456", f"--import={file} --token=alice --id=01":
+        run("softhsm2-util", *words.split(), "--label=alice", "--pin=123456")
+    add_to_agent(ssh_agent, "123456", "-s", SOFTHSM)
+    assert [scheme_that_signs(source) for source in find_own_keys()] == [Scheme.ECDSA_P256]
+
+
+def signature_answer(bare: bytes) -> bytes:
+    return ssh_string(b"\x0e" + ssh_string(ssh_string(b"ssh-ed25519") + ssh_string(bare)))
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [b"", bytes(4), b"\xff" * 4, ssh_string(b"\x0e\0\0"), signature_answer(secret("alice").sign(b"another"))],
+)
+def test_an_ssh_agent_that_answers_nonsense_is_not_believed(
+    answer: bytes, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def serve() -> None:
+        for _ in range(2):
+            with listener.accept()[0] as caller:
+                caller.recv(1000)
+                caller.sendall(answer)
+
+    with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as listener:
+        monkeypatch.setenv("SSH_AUTH_SOCK", f"{folder}/socket")
+        listener.bind(f"{folder}/socket")
+        listener.listen()
+        threading.Thread(target=serve, daemon=True).start()
+        assert list_agent_keys() == []
+        with pytest.raises(ExplainedError) as refused:
+            SshAgentKey(public=secret("alice").public).sign(b"statement")
+    assert refused.value.code == "key.ssh_agent"
