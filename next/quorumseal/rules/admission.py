@@ -1,14 +1,202 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Which statements the coordinator takes.  It refuses by this, agents predict by it, the audit compares."""
+"""Which statements the coordinator takes.  It refuses by this, agents predict by it, the audit compares.
 
-from datetime import datetime
+Every limit is one key's or one signer's own, so nobody can use up another's.
+"""
 
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.kernel.ceremony import Ceremony, SignedDecision
+from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.policy import Action, Rule
+from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
-from quorumseal.kernel.statements import Statement
+from quorumseal.kernel.statements import Approval, Decision, Rejection, Request, Statement
+from quorumseal.kernel.tally import Tally, count
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules import labels
+from quorumseal.rules.blocks import add_block
+from quorumseal.rules.cases import Case, release_name
+from quorumseal.rules.declarations import check_declaration, check_open
+from quorumseal.rules.endings import last_chance, supersedes
 from quorumseal.rules.history import History
-from quorumseal.rules.state import LogState
+from quorumseal.rules.notes import (
+    Block,
+    DecisionNotes,
+    Extension,
+    Reminder,
+    Report,
+    RequestNotes,
+    check_notes,
+    request_notes,
+)
+from quorumseal.rules.state import LogState, case_of
+from quorumseal.rules.statements import MAX_STATEMENT_BYTES, check_statement
+from quorumseal.rules.turns import count_at_best, tally_of
+from quorumseal.rules.versions import check_quota, check_version, reports_due
+from quorumseal.value import replace
+
+MAX_OPEN_REQUESTS_PER_KEY: Final = 100
+MAX_FAILURES_PER_DAY: Final = 50
+"""Requests of one key that ended without a commit."""
+MAX_UNWITNESSED_COMMITS: Final = 1000
+MAX_EVIDENCE_FILES: Final = 32
+MAX_QUORUM_BYTES: Final = 2 << 20
+"""Of the payloads of a request and of one approval for each seat."""
+MAX_SPARE_BYTES: Final = 1 << 20
+MAX_SPARE_DECISIONS: Final = 200
+"""A ceremony that has more takes only rejections, and approvals that fill a seat.  So its bundle fits."""
 
 
 def admit(statement: Statement, key: Key, state: LogState, history: History, *, at: datetime) -> None:
     """Refuse a statement that this key has signed, or is about to sign.  It has its digest."""
-    raise NotImplementedError
+    policy = state.policy
+    if isinstance(statement, Decision):
+        check_open(case_of(statement.request, state, history))
+    check_statement(statement, key, policy, state.blocked, history, at=at)
+    match statement:
+        case Request():
+            _admit_request(statement, key, state, history, at)
+        case Approval():
+            _admit_approval(statement, key, state.open[statement.request], state, at)
+        case Rejection():
+            _admit_rejection(statement, key, state.open[statement.request], at)
+        case Extension() | Reminder() | Report():
+            check_declaration(
+                statement, case_of(statement.request, state, history), policy, state.terms, at=at
+            )
+        case Block():
+            add_block(statement, key, policy, state.root, state.votes, state.blocked, at=at)
+        case _:
+            raise Refusal("format.unknown")
+
+
+def _admit_request(request: Request, key: Key, state: LogState, history: History, at: datetime) -> None:
+    policy, release = state.policy, release_name(request)
+    require(request.policy == policy.digest, "statement.policy")
+    request.check()  # a draft has not been read
+    check_notes(request, RequestNotes)
+    ceremony = Ceremony(policy=policy, request=request, request_key=key, decisions=(), last_entry="")
+    rule = _check_allowed(ceremony, state)
+
+    notes = request_notes(request)
+    require(at < policy.expires or not request.action.releases, "policy.expired", expired=policy.expires)
+    ends = min(notes.deadline, last_chance(ceremony))
+    require(at < ends, "request.expired", release=release, expired=ends)
+    require(notes.deadline <= request.expires, "request.deadline", latest=request.expires)
+
+    require(len(notes.evidence) <= MAX_EVIDENCE_FILES, "request.evidence", limit=MAX_EVIDENCE_FILES)
+    seats = count_seats(rule.quorum)
+    size = (seats + 1) * len(write_payload(request)) + seats * MAX_STATEMENT_BYTES
+    require(size <= MAX_QUORUM_BYTES, "request.too_large", release=release)
+
+    check_version(request, state, history, at=at)
+    if request.action is Action.BREAK_GLASS:
+        check_quota(request.product, state, history, at=at)
+        for case, due in reports_due(request.product, state, history):
+            require(at < due, "break_glass.report_due", release=case.release)
+    _check_beside_open(request, key, state, history, at)
+
+
+def _check_allowed(ceremony: Ceremony, state: LogState) -> Rule:
+    """The kernel judges (C2); the first checks only find words for what is most often wrong."""
+    request, rule, policy = ceremony.request, ceremony.rule, ceremony.policy
+    action, product = str(request.action), request.product
+    if rule is None:
+        raise Refusal("request.no_rule", action=action, product=product)
+    may_ask = policy.roles_held(request.signer, ceremony.request_key) & rule.requesters
+    roles = tuple(sorted(rule.requesters))
+    require(
+        bool(may_ask),
+        "request.not_allowed",
+        signer=request.signer,
+        action=action,
+        product=product,
+        roles=roles,
+    )
+    require(
+        request.waivers <= rule.waivable,
+        "request.waiver",
+        checks=tuple(sorted(request.waivers - rule.waivable)),
+    )
+    best = count_at_best(ceremony, state.blocked)
+    require(best.request_is_valid, "request.invalid")
+    require(best.is_approved, "request.unreachable", roles=best.short_roles)
+    return rule
+
+
+def _check_beside_open(request: Request, key: Key, state: LogState, history: History, at: datetime) -> None:
+    release, named = release_name(request), state.open.get(request_notes(request).supersedes or "")
+    require(named is None or supersedes(request, named.request), "request.supersedes", release=release)
+    own = [
+        each for each in state.open.values() if each.request.signer == request.signer and each is not named
+    ]
+    asked = request.action, request.product, request.version, request.on_behalf_of
+    for other in (each.request for each in own):
+        is_same = (other.action, other.product, other.version, other.on_behalf_of) == asked
+        require(not is_same, "request.open_exists", release=release)
+
+    # Whoever wants to stop a release does not wait behind their own requests for others.
+    alike = [each for each in own if each.request.action.releases == request.action.releases]
+    by_key = sum(each.ceremony.request_key == key for each in alike)
+    require(by_key < MAX_OPEN_REQUESTS_PER_KEY, "request.too_many", limit=MAX_OPEN_REQUESTS_PER_KEY)
+    failures = history.find(labels.failures(key.id), newest=MAX_FAILURES_PER_DAY)
+    allowed = failures[0].entry.at + timedelta(days=1) if len(failures) == MAX_FAILURES_PER_DAY else at
+    require(allowed <= at, "request.too_often", limit=MAX_FAILURES_PER_DAY, earliest=allowed)
+    unwitnessed = sum(at < each.until for each in state.witnessing.commits)
+    require(unwitnessed < MAX_UNWITNESSED_COMMITS or not request.action.releases, "request.no_witness")
+
+
+def _admit_approval(approval: Approval, key: Key, case: Case, state: LogState, at: datetime) -> None:
+    ceremony, release, name = case.ceremony, case.release, approval.signer
+    check_notes(approval, DecisionNotes)
+    require(at < min(case.deadline, last_chance(ceremony)), "ceremony.expired", release=release)
+    require(not key.is_passkey or case.request.action is not Action.BREAK_GLASS, "statement.passkey")
+    own = [each for each in ceremony.decisions if each.decision.signer == name]
+    require(not any(isinstance(each.decision, Rejection) for each in own), "decision.final", release=release)
+
+    roles = approval.roles & _roles_for(name, ceremony)
+    needs = [need for need in (ceremony.rule.quorum if ceremony.rule else ()) if need.role in roles]
+    if not needs:
+        is_requester = name in case.request.requesters and not _roles_for(name, ceremony)
+        raise Refusal(
+            "decision.requester" if is_requester else "decision.no_role", signer=name, release=release
+        )
+    lacking = min((need.checks - approval.checks - case.request.waivers for need in needs), key=len)
+    require(key.is_passkey or not lacking, "decision.checks", release=release, checks=tuple(sorted(lacking)))
+
+    # A second approval helps only with more: another role, a check, or an own key after a passkey.
+    longer = _with(ceremony, approval, key)
+    if _seated(tally_of(longer, state.blocked)) == _seated(tally_of(ceremony, state.blocked)):
+        counted = (each.key for each in own if each.key.id not in state.blocked)
+        is_first = all(each.is_passkey and not key.is_passkey for each in counted)
+        require(is_first, "decision.repeated", release=release)
+        size = sum(len(each.entry.data) for each in case.chain)
+        has_room = size < MAX_SPARE_BYTES and len(ceremony.decisions) < MAX_SPARE_DECISIONS
+        require(has_room, "ceremony.full", release=release)
+
+
+def _admit_rejection(rejection: Rejection, key: Key, case: Case, at: datetime) -> None:
+    """It can only stop, so it needs no room, and may come after the deadline: in a veto window."""
+    ceremony, release, name = case.ceremony, case.release, rejection.signer
+    require(at < case.request.expires, "ceremony.expired", release=release)
+    tally = count(_with(ceremony, rejection, key), ceremony.policy)
+    if not (tally.cancelled_by or tally.vetoed_by):
+        earlier = (each.decision for each in ceremony.decisions if each.decision.signer == name)
+        require(not any(isinstance(each, Rejection) for each in earlier), "decision.final", release=release)
+        require(bool(_roles_for(name, ceremony)), "decision.no_role", signer=name, release=release)
+
+
+def _roles_for(name: str, ceremony: Ceremony) -> set[str]:
+    """Return the roles in which a signer could have a seat (C4)."""
+    seats = count(replace(ceremony, decisions=()), ceremony.policy).seats
+    return {each.role for each in seats if name in each.awaited}
+
+
+def _with(ceremony: Ceremony, decision: Decision, key: Key) -> Ceremony:
+    return replace(ceremony, decisions=(*ceremony.decisions, SignedDecision(decision=decision, key=key)))
+
+
+def _seated(tally: Tally) -> int:
+    return sum(len(each.signers) for each in tally.seats)

@@ -1,14 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """Free text, findings and evidence.  Every agent keeps the log for ever, so these stay outside it."""
 
+from collections.abc import Sequence
 from typing import Final
 
+from quorumseal.kernel.statements import Request, Statement
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.refusal import require
+from quorumseal.rules.notes import attachments_of, request_notes
 from quorumseal.value import Value
 
 SALT_BYTES: Final = 16
 MAX_ATTACHED_BYTES: Final = 16 << 20
 """With one statement."""
+MAX_TEXT_BYTES: Final = 256 << 10
+"""Of an attachment that is no evidence: a reason, a report, or findings."""
 
 
 class Attachment(Value):
@@ -30,3 +36,14 @@ class Attachment(Value):
     @property
     def content(self) -> bytes:
         return self.data[SALT_BYTES:]
+
+
+def check_attachments(statement: Statement, attachments: Sequence[Attachment]) -> None:
+    """Refuse attachments that a statement does not name, or that are too large.  Any may be missing."""
+    sizes = {each.digest: len(each.data) for each in attachments}
+    require(sizes.keys() <= attachments_of(statement), "attachment.unnamed")
+    require(sum(sizes.values()) <= MAX_ATTACHED_BYTES, "attachment.too_large", limit=MAX_ATTACHED_BYTES)
+    notes = request_notes(statement) if isinstance(statement, Request) else None
+    evidence = {each.attachment for each in notes.evidence} - {notes.reason} if notes else set()
+    texts = (size for digest, size in sizes.items() if digest not in evidence)
+    require(max(texts, default=0) <= MAX_TEXT_BYTES, "attachment.too_large", limit=MAX_TEXT_BYTES)

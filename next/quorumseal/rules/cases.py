@@ -4,12 +4,24 @@
 from collections.abc import Mapping
 from datetime import datetime
 from enum import StrEnum
+from functools import reduce
+from typing import TypeVar
 
-from quorumseal.kernel.ceremony import Ceremony
+from quorumseal.kernel.ceremony import Ceremony, add_decision, open_ceremony
+from quorumseal.kernel.documents import read_payload
+from quorumseal.kernel.entries import Entry, EntryType, read_body
 from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.refusal import require
+from quorumseal.rules import labels
 from quorumseal.rules.history import History, Logged
-from quorumseal.rules.notes import Extension, Reminder, Report
-from quorumseal.value import Value
+from quorumseal.rules.notes import Block, Extension, Reminder, Report, request_notes
+from quorumseal.rules.policies import load_policy
+from quorumseal.rules.statements import read_declaration
+from quorumseal.rules.witnessing import open_sighting
+from quorumseal.value import Value, replace
+
+_Declaration = TypeVar("_Declaration", Extension, Reminder, Report)
 
 
 class Ending(StrEnum):
@@ -21,7 +33,7 @@ class Ending(StrEnum):
     EXPIRED = "expired"
     SUPERSEDED = "superseded"
     VOID = "void"
-    """Its requester's key is blocked, or another policy came."""
+    """A key that it needs is blocked, another policy came, or the quota of break-glass is used up."""
 
 
 class Declared(Value):
@@ -48,6 +60,11 @@ class Case(Value):
         return self.ceremony.request
 
     @property
+    def release(self) -> str:
+        """As commands name it."""
+        return release_name(self.request)
+
+    @property
     def is_committed(self) -> bool:
         return self.ending is Ending.COMMITTED
 
@@ -59,20 +76,71 @@ class Case(Value):
     @property
     def deadline(self) -> datetime:
         """With its extensions."""
-        raise NotImplementedError
+        extended = (each.deadline for each in self.declarations(Extension))
+        return min(max([request_notes(self.request).deadline, *extended]), self.request.expires)
+
+    def declarations(self, kind: type[_Declaration]) -> list[_Declaration]:
+        return [each.declaration for each in self.declared if isinstance(each.declaration, kind)]
 
 
-def load_case(history: History, request: str) -> Case:
-    raise NotImplementedError
+def release_name(request: Request) -> str:
+    return f"{request.product}@{request.version}"
+
+
+def load_case(history: History, request: str, *, before: int | None = None) -> Case:
+    """Return a case as it stands, or as it stood before a position."""
+    found = history.find(labels.ceremony(request), before=before)
+    require(bool(found), "ceremony.unknown", request=request)
+    policy = load_policy(history, found[0].entry.policy).policy
+    first = Case(ceremony=open_ceremony(policy, found[0].entry), chain=(found[0],), witnessed={})
+    return reduce(_continue, found[1:], first)
+
+
+def _continue(case: Case, logged: Logged) -> Case:
+    entry = logged.entry
+    match entry.type:
+        case EntryType.STATEMENT:
+            return replace(case, ceremony=add_decision(case.ceremony, entry), chain=(*case.chain, logged))
+        case EntryType.POLICY:
+            return replace(case, ending=Ending.VOID, ended_at=entry.at)
+        case EntryType.NOTE if entry.ceremony is None:
+            seen = open_sighting(entry, case.ceremony.policy.log)
+            return replace(case, witnessed={**case.witnessed, seen.witness: seen.at})
+        case EntryType.NOTE:
+            declaration = read_declaration(read_body(entry, Envelope).payload)
+            assert not isinstance(declaration, Block)  # noqa: S101 - it has no ceremony's label
+            return replace(case, declared=(*case.declared, Declared(at=entry.at, declaration=declaration)))
+        case _:
+            return replace(case, chain=(*case.chain, logged), ending=ending_of(entry), ended_at=entry.at)
+
+
+def ending_of(entry: Entry) -> Ending:
+    """Return what a commit or an abort says.  Why it was aborted is only the coordinator's word."""
+    if entry.type is EntryType.COMMIT:
+        return Ending.COMMITTED
+    aborts = (each for each in Ending if each is not Ending.COMMITTED)
+    return next((each for each in aborts if entry.body == {"ending": each}), Ending.VOID)
 
 
 def cases_of(history: History, product: str, version: str) -> list[Case]:
     """Return all cases of a version, the oldest first."""
-    raise NotImplementedError
+    return labelled_cases(history, labels.requests(product, version))
+
+
+def labelled_cases(
+    history: History, label: str, *, newest: int | None = None, before: int | None = None
+) -> list[Case]:
+    """Return the cases of the requests or commits with a label, the oldest first."""
+    found = history.find(label, newest=newest, before=before)
+    return [load_case(history, each.entry.ceremony or "") for each in found]
 
 
 def newest_releases(
     history: History, count: int, *, product: str | None = None, before: int | None = None
 ) -> list[tuple[int, str, str]]:
     """Return position, product and version of releases, by their first request, the newest first."""
-    raise NotImplementedError
+    found = reversed(history.find(labels.releases(product), newest=count, before=before))
+    requests = (
+        (each.position, read_payload(read_body(each.entry, Envelope).payload, Request)) for each in found
+    )
+    return [(position, request.product, request.version) for position, request in requests]

@@ -1,15 +1,33 @@
 # SPDX-License-Identifier: Apache-2.0
 """What comes before a policy: an enrolment brings keys, and a proposal collects the root's signatures."""
 
-from quorumseal.kernel.documents import Predicate
-from quorumseal.kernel.entries import Outcome
+from collections.abc import Iterable, Mapping
+from datetime import datetime
+from typing import Annotated, Final
+
+from quorumseal.kernel.documents import Predicate, are_distinct, read_payload
+from quorumseal.kernel.entries import Outcome, heads_of
 from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.quorum import count_seats, fill_seats
 from quorumseal.kernel.roots import SignedPolicy
-from quorumseal.kernel.signers import Key
-from quorumseal.proofs.signatures.dsse import Envelope, Signature
+from quorumseal.kernel.signers import MAX_SIGNERS, Key, Signer, load_key
+from quorumseal.proofs.signatures.dsse import MAX_SIGNATURES, Envelope, Signature, sign_payload
 from quorumseal.proofs.signatures.encodings import Base64
-from quorumseal.proofs.strict_json.objects import JsonObject, Name
-from quorumseal.rules.state import LogState
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.proofs.strict_json.objects import Between, JsonObject, Name
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules.blocks import listed_keys
+from quorumseal.rules.history import History
+from quorumseal.rules.notes import check_notes
+from quorumseal.rules.policies import find_first_position, read_policy, read_root
+from quorumseal.rules.state import LogState, outcomes_of
+from quorumseal.rules.statements import MAX_STATEMENT_BYTES
+from quorumseal.rules.terms import Terms, terms_of
+from quorumseal.rules.witnessing import load_note_key
+from quorumseal.value import Value, replace
+
+MAX_POLICY_BYTES: Final = 1 << 20
+"""With its root.  Every bundle holds both."""
 
 
 class Enrolment(Predicate):
@@ -24,11 +42,23 @@ class Enrolment(Predicate):
     agent_key: Key
     voucher: Key
     """The key of an invitation, or a key that the policy lists for this signer."""
+    is_spare: bool = False
+    """Its key stands beside the listed one that vouches for it, and does not replace that."""
 
 
 def open_enrolment(envelope: Envelope) -> Enrolment:
     """Return an enrolment that all its keys have signed.  The caller checks its voucher."""
-    raise NotImplementedError
+    require(len(envelope.payload) <= MAX_STATEMENT_BYTES, "statement.too_large", limit=MAX_STATEMENT_BYTES)
+    enrolment = read_payload(envelope.payload, Enrolment)
+    keys = {key for key in (enrolment.key, enrolment.agent_key, enrolment.voucher) if key}
+    is_signed = len(envelope.signatures) == len(keys) and all(key.has_signed(envelope) for key in keys)
+    require(is_signed and not any(key.is_passkey for key in keys), "enrolment.signature")
+    # An agent's key lies on disk, and cosigns.
+    require(
+        enrolment.key != enrolment.agent_key and load_note_key(enrolment.agent_key) is not None,
+        "enrolment.agent_key",
+    )
+    return enrolment
 
 
 class Proposal(JsonObject):
@@ -36,36 +66,188 @@ class Proposal(JsonObject):
 
     root_payload: Base64 | None = None
     policy_payload: Base64
-    root_signatures: tuple[Signature, ...] = ()
-    policy_signatures: tuple[Signature, ...] = ()
+    root_signatures: Annotated[tuple[Signature, ...], Between(0, MAX_SIGNERS)] = ()
+    policy_signatures: Annotated[tuple[Signature, ...], Between(0, MAX_SIGNERS)] = ()
     inherited: tuple[Outcome, ...] = ()
     """Only one that starts a new log has any."""
 
     @property
     def root(self) -> Root | None:
-        raise NotImplementedError
+        return None if self.root_payload is None else read_root(self.root_payload)
 
     @property
     def policy(self) -> Policy:
         """Its digest is the proposal's name."""
-        raise NotImplementedError
+        return read_policy(self.policy_payload)
 
 
-def check_follows(proposal: Proposal, state: LogState | None) -> None:
+def check_follows(proposal: Proposal, state: LogState | None, history: History) -> None:
     """Refuse a proposal that cannot be the next policy, whoever signs it, or whose root could never sign."""
-    raise NotImplementedError
+    size = len(proposal.policy_payload) + len(proposal.root_payload or b"")
+    require(size <= MAX_POLICY_BYTES, "proposal.too_large", limit=MAX_POLICY_BYTES)
+    policy, root = proposal.policy, _root_of(proposal, state)
+    if proposal.root is not None:
+        require(root.previous == (state.root.digest if state else None), "proposal.stale")
+        require(state is None or root.organisation == state.root.organisation, "proposal.organisation")
+    require(policy.root == root.digest, "proposal.stale")
+    require(not policy.revokes_any_of(root), "policy.invalid")  # P3
+    _check_past(proposal, state, history)
+
+    check_notes(policy, Terms)
+    agents, signing = (
+        [each.key for each in terms_of(policy).agents],
+        (key for each in policy.signers for key in each.keys),
+    )
+    require(are_distinct(key.id for key in (*agents, *signing, policy.log.key)), "proposal.agents")
+    require(not {key.id for key in agents} & {key.id for key in policy.revoked_keys}, "proposal.agents")
+    require(count_seats(root.quorum) <= MAX_SIGNATURES and _can_sign(root, frozenset()), "proposal.root")
+    witnesses = sum(load_note_key(each.key) is not None for each in policy.log.witnesses)
+    require(
+        load_note_key(policy.log.key) is not None and witnesses >= policy.log.threshold, "proposal.witnesses"
+    )
+
+
+def _check_past(proposal: Proposal, state: LogState | None, history: History) -> None:
+    """W2 and W5, before anybody signs: a signature on a policy cannot be withdrawn."""
+    policy, origin = proposal.policy, proposal.policy.log.origin
+    lineage, known, settled = (
+        (state.policy.lineage, outcomes_of(state, history), state.ledger.settled) if state else ((), (), 0)
+    )
+    if state is not None and origin == state.policy.log.origin:
+        heads = heads_of(known)
+        require(policy.history == lineage, "proposal.stale")
+        require(policy.seen in heads[settled:] and not proposal.inherited, "proposal.seen")
+    else:
+        heads = heads_of(proposal.inherited)
+        require(policy.history[: len(lineage)] == lineage, "proposal.stale")
+        require(find_first_position(history, origin) is None, "log.origin", origin=origin)
+        running = (
+            each for each in known if state and each.revocation and each.revocation.holds_at(state.ledger.at)
+        )
+        is_whole = {*running, *known[settled:]} <= {*proposal.inherited}
+        require(policy.seen == heads[-1] and is_whole, "proposal.inherited")
+    require({key.good_until for key in policy.revoked_keys} <= {*heads}, "proposal.seen")
+
+
+def must_wait(policy: Policy, root: Root, state: LogState, *, at: datetime) -> bool:
+    """Whether a signed policy, under its root, must wait for open requests and for witnesses of commits."""
+    removes_key = not listed_keys(state.policy, state.root) <= listed_keys(policy, root)
+    if terms_of(policy).at_once or removes_key or policy.log.origin != state.policy.log.origin:
+        return False
+    return bool(state.open) or any(at < each.until for each in state.witnessing.commits)
+
+
+class _Ballot(Value):
+    """A root or a policy, and the members of the root that must sign it."""
+
+    payload: bytes
+    root: Root
+    needs_all: bool
+    members: Mapping[str, Signer]
+    """By the ids of the keys that count."""
+
+    def valid(self, signatures: Iterable[Signature]) -> dict[str, Signature]:
+        """Return one signature for each member who made one."""
+        found: dict[str, Signature] = {}
+        for each in signatures:
+            member = self.members.get(each.keyid)
+            envelope = Envelope(payload=self.payload, signatures=(each,))
+            if member and member.name not in found and self.root.signers_of(envelope):
+                found[member.name] = each
+        return found
+
+    def seat(self, names: Iterable[str]) -> dict[str, str]:
+        roles = {each.name: each.roles for each in self.root.signers}
+        return fill_seats(self.root.quorum, {name: roles[name] for name in names})
+
+    def awaited(self, signatures: Iterable[Signature]) -> set[str]:
+        signed = self.valid(signatures)
+        others, seated = {each.name for each in self.members.values()} - signed.keys(), len(self.seat(signed))
+        return {name for name in others if self.needs_all or len(self.seat([*signed, name])) > seated}
+
+    def envelope(self, signatures: Iterable[Signature]) -> Envelope:
+        signed = self.valid(signatures)
+        seated = self.seat(signed)
+        kept = [signed[name] for name in sorted(signed, key=lambda name: name not in seated)][:MAX_SIGNATURES]
+        require(len(seated) == count_seats(self.root.quorum), "root.quorum")
+        return Envelope(payload=self.payload, signatures=_in_order(kept))
+
+
+def _ballots(proposal: Proposal, state: LogState | None) -> tuple[_Ballot | None, _Ballot]:
+    """P1 and P2.  The old root signs a new one, and the new one signs the policy."""
+
+    def ballot(payload: bytes, root: Root) -> _Ballot:
+        # No block may lock out the root, which alone can end it.
+        blocked = state.blocked if state and _can_sign(root, state.blocked) else frozenset()
+        return _Ballot(payload=payload, root=root, needs_all=state is None, members=_members(root, blocked))
+
+    root = _root_of(proposal, state)
+    for_root = ballot(proposal.root_payload, state.root if state else root) if proposal.root_payload else None
+    return for_root, ballot(proposal.policy_payload, root)
+
+
+def _root_of(proposal: Proposal, state: LogState | None) -> Root:
+    root = proposal.root or (state.root if state else None)
+    if root is None:
+        raise Refusal("proposal.root")
+    return root
+
+
+def _members(root: Root, blocked: frozenset[str]) -> dict[str, Signer]:
+    keys = ((key, each) for each in root.signers if not each.machine for key in each.keys)
+    return {
+        key.id: each for key, each in keys if load_key(key) and not key.is_passkey and key.id not in blocked
+    }
+
+
+def _can_sign(root: Root, blocked: frozenset[str]) -> bool:
+    roles = {each.name: each.roles for each in _members(root, blocked).values()}
+    return len(fill_seats(root.quorum, roles)) == count_seats(root.quorum)
+
+
+def _in_order(signatures: Iterable[Signature]) -> tuple[Signature, ...]:
+    return tuple(sorted(signatures, key=lambda each: each.keyid))
+
+
+def sign_proposal(proposal: Proposal, key: PrivateKey, state: LogState | None) -> Proposal:
+    """Return a proposal with this key's signatures on those of root and policy for which it counts."""
+
+    def signed(ballot: _Ballot | None) -> tuple[Signature, ...]:
+        return (
+            sign_payload(ballot.payload, key).signatures if ballot and key.public.id in ballot.members else ()
+        )
+
+    on_root, on_policy = map(signed, _ballots(proposal, state))
+    return merge_proposals(
+        proposal, replace(proposal, root_signatures=on_root, policy_signatures=on_policy), state
+    )
 
 
 def merge_proposals(kept: Proposal | None, sent: Proposal, state: LogState | None) -> Proposal:
     """Return a proposal with the valid signatures of both, and no others."""
-    raise NotImplementedError
+    kept = kept or replace(sent, root_signatures=(), policy_signatures=())
+    for_root, for_policy = _ballots(sent, state)
+    on_root = for_root.valid((*kept.root_signatures, *sent.root_signatures)) if for_root else {}
+    on_policy = for_policy.valid((*kept.policy_signatures, *sent.policy_signatures))
+    return replace(
+        sent, root_signatures=_in_order(on_root.values()), policy_signatures=_in_order(on_policy.values())
+    )
 
 
 def awaited_signers(proposal: Proposal, state: LogState | None) -> tuple[str, ...]:
     """Return whose signature would still help; nobody once it is complete.  All founders sign a founding."""
-    raise NotImplementedError
+    for_root, for_policy = _ballots(proposal, state)
+    on_root = for_root.awaited(proposal.root_signatures) if for_root else set()
+    return tuple(sorted(on_root | for_policy.awaited(proposal.policy_signatures)))
 
 
 def signed_policy_of(proposal: Proposal, state: LogState | None) -> SignedPolicy:
     """Return the body of the entry; refuse while signatures are missing."""
-    raise NotImplementedError
+    awaited = awaited_signers(proposal, state)
+    require(not awaited, "proposal.unsigned", signers=awaited)
+    for_root, for_policy = _ballots(proposal, state)
+    roots = (
+        *(state.signed.roots if state else ()),
+        *([for_root.envelope(proposal.root_signatures)] if for_root else ()),
+    )
+    return SignedPolicy(roots=roots, policy=for_policy.envelope(proposal.policy_signatures))

@@ -1,16 +1,28 @@
 # SPDX-License-Identifier: Apache-2.0
 """What is published follows from the log alone, since cosignatures stand in it as notes."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
-from typing import TypeAlias
+from itertools import islice
+from typing import Final, TypeAlias
 
+from quorumseal.kernel.entries import EntryType
+from quorumseal.kernel.policy import Action, Log
 from quorumseal.kernel.roots import SignedPolicy
-from quorumseal.kernel.status import Status
+from quorumseal.kernel.status import MAX_RECENT_CEREMONIES, RecentCeremony, Status
 from quorumseal.kernel.verifier import Bundle
-from quorumseal.rules.cases import Case
-from quorumseal.rules.history import History
-from quorumseal.rules.state import LogState
+from quorumseal.kernel.witnesses import Proof
+from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.refusal import require
+from quorumseal.rules import labels
+from quorumseal.rules.cases import Case, load_case
+from quorumseal.rules.history import History, Logged
+from quorumseal.rules.policies import find_first_position, load_policy
+from quorumseal.rules.state import LogState, outcomes_of
+from quorumseal.rules.witnessing import open_sighting
+
+MAX_RECENT_BYTES: Final = 2 << 20
+"""A status file that is too large to be read would revoke nothing."""
 
 Prover: TypeAlias = Callable[[int, int, int], Sequence[bytes]]
 """From the position of a log's first entry, an index and a size to the path of inclusion."""
@@ -18,16 +30,65 @@ Prover: TypeAlias = Callable[[int, int, int], Sequence[bytes]]
 
 def make_bundle(case: Case, history: History, prove: Prover) -> Bundle:
     """Return the bundle of a witnessed case."""
-    raise NotImplementedError
+    require(case.is_witnessed, "release.unwitnessed", release=case.release)
+    policy = case.ceremony.policy
+    found = history.find(labels.ceremony(case.request.digest))
+    notes = (each for each in found if each.entry.type is EntryType.NOTE and each.entry.ceremony is None)
+    return Bundle(
+        signed=load_policy(history, policy.digest).signed,
+        entries=tuple(each.entry for each in case.chain),
+        proofs=_prove(case.chain[-1], notes, policy.log, history, prove),
+    )
 
 
 def bundle_name(case: Case) -> str:
-    """Return the name under which ``verify`` finds it."""
-    raise NotImplementedError
+    """Return the name under which ``verify`` finds it.  A later release of the version takes its place."""
+    action = case.request.action
+    return f"{case.release}{'' if action is Action.RELEASE else f'@{action}'}.quorumseal.json"
 
 
 def make_status(
     state: LogState, history: History, prove: Prover, *, at: datetime
 ) -> tuple[SignedPolicy, Status] | None:
-    """Return the newest status that witnesses have seen, for the log's key to sign."""
-    raise NotImplementedError
+    """Return the newest status that witnesses have seen, for the log's present key to sign."""
+    if not state.witnessing.proving:
+        return None
+    logged = _entry_at(history, labels.STATUSES, state.witnessing.witnessed_status)
+    notes = (_entry_at(history, labels.COSIGNATURES, each.note) for each in state.witnessing.proving)
+    adopted = load_policy(history, logged.entry.policy)
+    status = Status(
+        signed_at=cut_to_milliseconds(max(at, state.ledger.at)),
+        outcomes=outcomes_of(state, history, before=logged.position),
+        entry=logged.entry,
+        proofs=_prove(logged, notes, adopted.policy.log, history, prove),
+        recent=tuple(islice(_recent(logged, state, history, at), MAX_RECENT_CEREMONIES)),
+    )
+    return adopted.signed, status
+
+
+def _recent(status: Logged, state: LogState, history: History, at: datetime) -> Iterator[RecentCeremony]:
+    """S3.  Yield the revocations and running holds after a status entry, which its policy can judge."""
+    room = MAX_RECENT_BYTES
+    for each in history.find(labels.revocations(), before=state.size):
+        if each.position > status.position and each.entry.policy == status.entry.policy:
+            case = load_case(history, each.entry.ceremony or "")
+            size, until = sum(len(logged.entry.data) for logged in case.chain), case.ceremony.until
+            if size <= room and (until is None or at < until):
+                room -= size
+                yield RecentCeremony(entries=tuple(logged.entry for logged in case.chain))
+
+
+def _prove(
+    logged: Logged, notes: Iterable[Logged], log: Log, history: History, prove: Prover
+) -> tuple[Proof, ...]:
+    first = find_first_position(history, log.origin) or 0
+    index = logged.position - first
+    sightings = (open_sighting(each.entry, log) for each in notes)
+    return tuple(
+        Proof(index=index, inclusion=tuple(prove(first, index, each.checkpoint.size)), checkpoint=each.note)
+        for each in sightings
+    )
+
+
+def _entry_at(history: History, label: str, position: int) -> Logged:
+    return history.find(label, newest=1, before=position + 1)[0]

@@ -1,21 +1,37 @@
 # SPDX-License-Identifier: Apache-2.0
 """The log, folded: what the coordinator, every agent and the audit know after the same entries.
 
-A state is as large as what is open.  What grows with the years stays in the store.
+A state is as large as what is open.  What grows with the years stays in the store, and is handed to the
+kernel where a rule needs it.  So every rule W is the kernel's own.
 """
 
 from collections.abc import Mapping
+from contextlib import suppress
 from datetime import datetime
 
-from quorumseal.kernel.entries import Entry, Outcome
-from quorumseal.kernel.ledger import Ledger
-from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW, Document, read_file, write_file
+from quorumseal.kernel.entries import Entry, EntryType, Outcome, read_body
+from quorumseal.kernel.ledger import Adoption, Ledger, append, open_ledger
+from quorumseal.kernel.policy import Action, Policy, Root
 from quorumseal.kernel.roots import SignedPolicy
+from quorumseal.kernel.signers import Key
+from quorumseal.proofs.log.merkle import Frontier
 from quorumseal.proofs.log.note import Checkpoint
-from quorumseal.rules.cases import Case
-from quorumseal.rules.history import History, Store
-from quorumseal.rules.terms import Terms
-from quorumseal.value import Value
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.strict_json.objects import Digest, Hash
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules import labels
+from quorumseal.rules.blocks import Vote, add_block, listed_keys, standing_votes
+from quorumseal.rules.cases import Case, Declared, load_case
+from quorumseal.rules.declarations import check_declaration
+from quorumseal.rules.history import History, Logged, Store
+from quorumseal.rules.notes import Block
+from quorumseal.rules.outcomes import Inheritance, head_before, list_outcomes, list_revocations
+from quorumseal.rules.policies import LoggedPolicy, find_first_position, load_policy, read_root
+from quorumseal.rules.statements import check_statement, open_declaration
+from quorumseal.rules.terms import Terms, terms_of
+from quorumseal.rules.witnessing import SeenStatus, Witnessing, open_sighting
+from quorumseal.value import Value, replace
 
 
 class LogState(Value):
@@ -26,12 +42,14 @@ class LogState(Value):
     signed: SignedPolicy
     root: Root
     terms: Terms
-    first: int
-    """The position of this log's first entry."""
+    inherited: Inheritance
     open: Mapping[str, Case]
     """By the digests of their requests, the oldest first."""
     blocked: frozenset[str]
     """The ids of keys that the policy still lists."""
+    votes: tuple[Vote, ...]
+    """The blocks under this policy; some may have lapsed."""
+    witnessing: Witnessing
 
     @property
     def policy(self) -> Policy:
@@ -42,34 +60,293 @@ class LogState(Value):
         return self.ledger.checkpoint
 
     @property
+    def first(self) -> int:
+        """The position of this log's first entry."""
+        return self.inherited.first
+
+    @property
     def size(self) -> int:
         """The position of the next entry."""
         return self.first + self.ledger.tree.size
 
     def awaits_witness(self, name: str) -> bool:
         """Whether this witness's cosignature would help a commit or a status entry to its threshold."""
-        raise NotImplementedError
+        waiting, witnesses = self.witnessing, self.policy.log.witnesses
+        return any(each.name == name and each.key.id not in self.blocked for each in witnesses) and (
+            waiting.lacks_status(name, waiting.last_status)
+            or any(each.awaits(name, self.ledger.at) for each in waiting.commits)
+        )
+
+    def invitations(self, *, at: datetime) -> list[tuple[str, Key]]:
+        """Return who may enrol with which invitation of a block."""
+        votes = standing_votes(self.votes, self.blocked, at=at)
+        return [(each.owner, each.invitation) for each in votes if each.invitation]
+
+
+class Folded(Value):
+    """The state after an entry that is not yet stored."""
+
+    state: LogState
+    entry: Entry
+    labels: tuple[str, ...]
+
+    def keep(self, store: Store) -> LogState:
+        state = self.state
+        tree = [labels.tree(state.ledger.tree.root())] if state.witnessing.is_waiting else []
+        store.add(Logged(position=state.size - 1, entry=self.entry), (*self.labels, *tree))
+        return state
 
 
 def begin(entry: Entry, store: Store, *, pinned: str | None, at: datetime) -> LogState:
-    """Store an organisation's first entry.  Its root is the pinned one, or its first; None pins nothing."""
-    raise NotImplementedError
+    """Store an organisation's first entry, which must lead from the pinned root.
+
+    Who has pinned a later root passes None, reads on, and believes nothing before ``check_pinned``.
+    """
+    require(entry.type is EntryType.POLICY, "log.policy")
+    if pinned is None:
+        # Only from a root without a predecessor has each later root been signed by the one before.
+        first = read_root(read_body(entry, Adoption).signed.roots[0].payload)
+        require(first.previous is None, "root.chain")
+        pinned = first.digest
+    return _adopted(None, open_ledger(entry, pinned, at=at), entry).keep(store)
+
+
+def check_pinned(state: LogState, pinned: str) -> None:
+    """Refuse a log that has not yet reached the pinned root."""
+    require(pinned in state.signed.root_digests, "root.not_pinned")
 
 
 def advance(state: LogState, entry: Entry, store: Store, *, at: datetime) -> LogState:
     """Store one more entry, of this log or as the first of the next; a refused one is not stored."""
-    raise NotImplementedError
+    folded = fold(state, entry, store, at=at)
+    if entry.type is EntryType.NOTE:
+        with suppress(Refusal):  # forged, misplaced, or of a later version
+            folded = count_note(folded, store)
+    return folded.keep(store)
 
 
-def write_snapshot(state: LogState) -> bytes:
-    """Return what a store keeps with its last entry, so that nobody folds the whole log again."""
-    raise NotImplementedError
+def fold(state: LogState, entry: Entry, history: History, *, at: datetime) -> Folded:
+    """Return what follows from an entry by the rules W; a note does not count yet."""
+    ledger = append(_ledger_for(entry, state, history), entry, at=at)
+    if entry.type is EntryType.POLICY:
+        origin = ledger.policy.log.origin
+        # Two trees under one name would look like a fork, and hide a true one.
+        is_free = origin == state.policy.log.origin or find_first_position(history, origin) is None
+        require(is_free, "log.origin", origin=origin)
+        return _adopted(state, ledger, entry)
+    logged = Logged(position=state.size, entry=entry)
+    state = replace(state, ledger=_thin(ledger))
+    match entry.type:
+        case EntryType.STATEMENT:
+            return _stated(state, logged, history)
+        case EntryType.COMMIT | EntryType.ABORT:
+            return _ended(state, logged)
+        case EntryType.STATUS:
+            state = replace(state, witnessing=state.witnessing.with_status(logged.position, entry.at))
+            return Folded(state=state, entry=entry, labels=(labels.STATUSES,))
+        case _:
+            return Folded(state=state, entry=entry, labels=())
 
 
-def read_snapshot(data: bytes, history: History) -> LogState:
-    raise NotImplementedError
+def _ledger_for(entry: Entry, state: LogState, history: History) -> Ledger:
+    """Return the ledger with as much of the past as the kernel looks at for this entry."""
+    if entry.type is EntryType.POLICY:
+        return replace(state.ledger, outcomes=outcomes_of(state, history))
+    is_request = entry.type is EntryType.STATEMENT and entry.previous is None
+    if is_request and entry.ceremony and history.find(labels.statement(entry.ceremony)):
+        return replace(state.ledger, opened={entry.ceremony: entry.at})
+    return state.ledger
+
+
+def _thin(ledger: Ledger) -> Ledger:
+    return replace(ledger, outcomes=(), opened={}) if ledger.outcomes or ledger.opened else ledger
+
+
+def _adopted(old: LogState | None, ledger: Ledger, entry: Entry) -> Folded:
+    logged, policy = LoggedPolicy.of(old.size if old else 0, entry), ledger.policy
+    found_by = [labels.POLICIES, labels.policy(policy.digest), *map(labels.ceremony, old.open if old else ())]
+    if old is None or old.policy.log.origin != policy.log.origin:
+        inherited = Inheritance.of(logged.position, ledger.outcomes)
+        found_by += [labels.LOGS, labels.origin(policy.log.origin)]
+    else:
+        inherited = old.inherited
+    state = LogState(
+        ledger=_thin(ledger),
+        signed=logged.signed,
+        root=logged.root,
+        terms=terms_of(policy),
+        inherited=inherited,
+        open={},
+        blocked=old.blocked & listed_keys(policy, logged.root) if old else frozenset(),
+        votes=(),
+        witnessing=old.witnessing.with_log(old.policy.log, policy.log) if old else Witnessing(),
+    )
+    return Folded(state=state, entry=entry, labels=tuple(found_by))
+
+
+def _stated(state: LogState, logged: Logged, history: History) -> Folded:
+    name = logged.entry.ceremony or ""
+    ceremony, found_by = state.ledger.open[name], [labels.ceremony(name)]
+    if ceremony.decisions:
+        case = replace(state.open[name], ceremony=ceremony, chain=(*state.open[name].chain, logged))
+        found_by.append(labels.statement(ceremony.decisions[-1].decision.digest))
+    else:
+        case, request = Case(ceremony=ceremony, chain=(logged,), witnessed={}), ceremony.request
+        version = labels.requests(request.product, request.version)
+        found_by += [labels.statement(name), version]
+        if not history.find(version, newest=1):
+            found_by += [labels.releases(), labels.releases(request.product)]
+    state = replace(state, open={**state.open, name: case})
+    return Folded(state=state, entry=logged.entry, labels=tuple(found_by))
+
+
+def _ended(state: LogState, logged: Logged) -> Folded:
+    entry, others, witnessing = logged.entry, dict(state.open), state.witnessing
+    ceremony = others.pop(entry.ceremony or "").ceremony
+    request = ceremony.request
+    product, found_by = request.product, [labels.ceremony(request.digest)]
+    if entry.type is EntryType.ABORT:
+        found_by.append(labels.failures(ceremony.request_key.id))
+    else:
+        witnessing = witnessing.with_commit(logged.position, ceremony, entry.at)
+        found_by += [labels.COMMITS, labels.head(state.ledger.head)]
+        if request.action.releases:
+            found_by += [labels.released(product), labels.released(product, request.version)]
+        else:
+            found_by += [labels.revocations(), labels.revocations(product)]
+        if request.action is Action.BREAK_GLASS:
+            found_by.append(labels.break_glass(product))
+    return Folded(
+        state=replace(state, open=others, witnessing=witnessing), entry=entry, labels=tuple(found_by)
+    )
+
+
+def count_note(folded: Folded, history: History) -> Folded:
+    """Return what follows from a note; refuse one that does not count, and say why."""
+    state, entry = folded.state, folded.entry
+    require(entry.previous is None, "note.misplaced")
+    if "cosigned" in (entry.body or {}):
+        return _count_cosignature(state, entry, history)
+    declaration, key = open_declaration(read_body(entry, Envelope), state.policy)
+    check_statement(declaration, key, state.policy, state.blocked, history, at=entry.at)
+    require(
+        entry.ceremony == (None if isinstance(declaration, Block) else declaration.request), "note.misplaced"
+    )
+    if isinstance(declaration, Block):
+        votes, blocked = add_block(
+            declaration, key, state.policy, state.root, state.votes, state.blocked, at=entry.at
+        )
+        state, label = replace(state, votes=votes, blocked=blocked), labels.BLOCKS
+    else:
+        case, label = case_of(declaration.request, state, history), labels.ceremony(declaration.request)
+        check_declaration(declaration, case, state.policy, state.terms, at=entry.at)
+        if case.ending is None:
+            case = replace(case, declared=(*case.declared, Declared(at=entry.at, declaration=declaration)))
+            state = replace(state, open={**state.open, declaration.request: case})
+    return Folded(state=state, entry=entry, labels=(label, labels.statement(declaration.digest)))
+
+
+def _count_cosignature(state: LogState, entry: Entry, history: History) -> Folded:
+    require(entry.ceremony is None, "note.misplaced")
+    seen, waiting = open_sighting(entry, state.policy.log), state.witnessing
+    require(seen.key.id not in state.blocked, "key.blocked")
+    require(seen.at <= entry.at + MAX_CLOCK_SKEW, "cosignature.time", dated=seen.at, now=entry.at)
+    end = state.first + seen.checkpoint.size
+    trees = history.find(labels.tree(seen.checkpoint.root))
+    require(any(each.position == end - 1 for each in trees), "cosignature.needless")
+
+    covered = (each for each in waiting.commits if each.position < end)
+    commits = frozenset(each.request for each in covered if each.awaits(seen.witness, max(seen.at, entry.at)))
+    waiting = waiting.with_commits_seen(seen.witness, commits)
+    for status in history.find(labels.STATUSES, newest=1, before=end):
+        if status.entry.policy == state.policy.digest and waiting.lacks_status(seen.witness, status.position):
+            mark = SeenStatus(witness=seen.witness, status=status.position, note=state.size - 1)
+            waiting = waiting.with_status_seen(mark, state.policy.log.threshold)
+    require(waiting != state.witnessing, "cosignature.needless")
+    found_by = (labels.COSIGNATURES, *map(labels.ceremony, sorted(commits)))
+    return Folded(state=replace(state, witnessing=waiting), entry=entry, labels=found_by)
+
+
+def case_of(request: str, state: LogState, history: History) -> Case:
+    return state.open.get(request) or load_case(history, request)
 
 
 def outcomes_of(state: LogState, history: History, *, before: int | None = None) -> tuple[Outcome, ...]:
     """Return this log's outcomes, the inherited ones first: all, or those before a position."""
-    raise NotImplementedError
+    return list_outcomes(state.inherited, history, state.size if before is None else before)
+
+
+def revocations_of(state: LogState, history: History, product: str | None = None) -> tuple[Outcome, ...]:
+    """Return the outcomes that revoke or hold, also those that have lapsed."""
+    return list_revocations(state.inherited, history, state.size, product)
+
+
+def head_at(instant: datetime, state: LogState, history: History) -> str:
+    """Return the head just before an instant, such as that of a theft."""
+    return head_before(instant, state.inherited, history, state.size)
+
+
+class Snapshot(Document):
+    """A state, without what the history has."""
+
+    TYPE = "https://quorumseal.dev/snapshot/v1"
+
+    policy: Digest
+    size: int
+    edge: tuple[Hash, ...]
+    at: datetime
+    head: Digest
+    settled: int
+    open: tuple[Digest, ...]
+    blocked: frozenset[Digest]
+    votes: tuple[Vote, ...]
+    witnessing: Witnessing
+
+
+def write_snapshot(state: LogState) -> bytes:
+    """Return what a store keeps with its last entry, so that nobody folds the whole log again."""
+    ledger = state.ledger
+    snapshot = Snapshot(
+        policy=ledger.policy.digest,
+        size=ledger.tree.size,
+        edge=ledger.tree.nodes,
+        at=ledger.at,
+        head=ledger.head,
+        settled=ledger.settled,
+        open=tuple(state.open),
+        blocked=state.blocked,
+        votes=state.votes,
+        witnessing=state.witnessing,
+    )
+    return write_file(snapshot)
+
+
+def read_snapshot(data: bytes, history: History) -> LogState:
+    stored = read_file(data, Snapshot)
+    logged = load_policy(history, stored.policy)
+    policy = logged.policy
+    firsts = history.find(labels.origin(policy.log.origin))
+    require(len(firsts) == 1 and len(stored.edge) == stored.size.bit_count(), "format.malformed")
+    first = firsts[0]
+    cases = {name: load_case(history, name, before=first.position + stored.size) for name in stored.open}
+    ledger = Ledger(
+        policy=policy,
+        tree=Frontier(stored.size, stored.edge),
+        at=stored.at,
+        open={name: case.ceremony for name, case in cases.items()},
+        opened={},
+        outcomes=(),
+        head=stored.head,
+        settled=stored.settled,
+    )
+    return LogState(
+        ledger=ledger,
+        signed=logged.signed,
+        root=logged.root,
+        terms=terms_of(policy),
+        inherited=Inheritance.of(first.position, read_body(first.entry, Adoption).inherited),
+        open=cases,
+        blocked=stored.blocked,
+        votes=stored.votes,
+        witnessing=stored.witnessing,
+    )

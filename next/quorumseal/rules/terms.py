@@ -7,6 +7,7 @@ from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.strict_json.objects import JsonObject, Name
 from quorumseal.rules.calendar import Calendar, Span, WorkingTime
+from quorumseal.rules.notes import find_notes
 
 
 class AgentKey(JsonObject):
@@ -37,4 +38,5 @@ class Terms(JsonObject):
 
 
 def terms_of(policy: Policy) -> Terms:
-    raise NotImplementedError
+    """Return the usual ones if it has none that this version can read."""
+    return find_notes(policy, Terms) or Terms()

@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How and when an open ceremony must end.  The coordinator writes that, and the audit compares."""
+
+from datetime import datetime
+
+from quorumseal.kernel.ceremony import Ceremony
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Approval, Rejection, Request
+from quorumseal.kernel.tally import count
+from quorumseal.refusal import Refusal
+from quorumseal.rules.cases import Case, Ending
+from quorumseal.rules.history import History
+from quorumseal.rules.notes import request_notes
+from quorumseal.rules.state import LogState
+from quorumseal.rules.turns import count_at_best, who_could_veto
+from quorumseal.rules.versions import check_quota, check_version
+from quorumseal.value import replace
+
+
+def find_ending(case: Case, state: LogState, history: History, *, at: datetime) -> Ending | None:
+    """Return how an open ceremony must end now, if it must."""
+    ending = _find_decided(case.ceremony, state) or _find_overtaken(case.request, state, history, at)
+    if ending is not None or at < ends_at(case, state):
+        return ending
+    is_in_time = commits_at(case, state) is not None and at < last_chance(case.ceremony)
+    return Ending.COMMITTED if is_in_time else Ending.EXPIRED
+
+
+def _find_decided(ceremony: Ceremony, state: LogState) -> Ending | None:
+    tally = count(ceremony, ceremony.policy, state.blocked)
+    if not tally.request_is_valid:
+        return Ending.VOID
+    if tally.cancelled_by:
+        return Ending.CANCELLED
+    has_rejection = any(isinstance(each.decision, Rejection) for each in ceremony.decisions)
+    if has_rejection and not count_at_best(ceremony, frozenset()).is_approved:
+        return Ending.REJECTED
+    if state.blocked and not count_at_best(ceremony, state.blocked).is_approved:
+        return Ending.VOID
+    return None
+
+
+def _find_overtaken(request: Request, state: LogState, history: History, at: datetime) -> Ending | None:
+    """A request ends once it would no longer be taken, so two never commit against each other."""
+    if any(supersedes(each.request, request) for each in state.open.values()):
+        return Ending.SUPERSEDED
+    try:
+        check_version(request, state, history, at=at)
+        if request.action is Action.BREAK_GLASS:
+            check_quota(request.product, state, history, at=at)
+    except Refusal as refusal:
+        return Ending.VOID if refusal.code == "break_glass.quota" else Ending.SUPERSEDED
+    return None
+
+
+def supersedes(new: Request, old: Request) -> bool:
+    """Only whoever could cancel a request can replace it."""
+    is_same_version = (new.product, new.version) == (old.product, old.version)
+    return is_same_version and new.signer in old.requesters and request_notes(new).supersedes == old.digest
+
+
+def ends_at(case: Case, state: LogState) -> datetime:
+    """Return when an open ceremony ends if nobody does anything."""
+    return min(commits_at(case, state) or case.deadline, last_chance(case.ceremony))
+
+
+def commits_at(case: Case, state: LogState) -> datetime | None:
+    """Return when a ceremony that had its quorum by the deadline is committed: after any veto window."""
+    met = _find_quorum_time(case, state)
+    if met is None or met >= case.deadline:
+        return None
+    waits = case.request.action is Action.BREAK_GLASS and who_could_veto(case.ceremony, state.blocked)
+    return met + state.terms.veto_window if waits else met
+
+
+def _find_quorum_time(case: Case, state: LogState) -> datetime | None:
+    """Return since when the approvals that still count have been enough."""
+    ceremony, met = case.ceremony, None
+    decisions = list(ceremony.decisions)
+    for index in reversed(range(len(decisions))):
+        if isinstance(decisions[index].decision, Approval):
+            if not count(
+                replace(ceremony, decisions=tuple(decisions)), ceremony.policy, state.blocked
+            ).is_approved:
+                break
+            met = case.chain[index + 1].entry.at
+            del decisions[index]
+    return met
+
+
+def last_chance(ceremony: Ceremony) -> datetime:
+    """Return from when a commit would be of no use.  An expired policy can still revoke and hold."""
+    request = ceremony.request
+    policy_end = ceremony.policy.expires if request.action.releases else None
+    return min(filter(None, (request.expires, ceremony.until, policy_end)))

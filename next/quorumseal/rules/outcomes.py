@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The outcomes of one log: those that it inherited, and one for each commit in the history."""
+
+from collections.abc import Mapping
+from datetime import datetime
+
+from quorumseal.kernel.commit import Commit
+from quorumseal.kernel.entries import Outcome, heads_of
+from quorumseal.rules import labels
+from quorumseal.rules.cases import Case, load_case
+from quorumseal.rules.history import History
+from quorumseal.value import Value
+
+
+class Inheritance(Value):
+    """What a log took over from earlier ones.  The history need not have their entries."""
+
+    first: int
+    """The position of the entry that holds it."""
+    outcomes: tuple[Outcome, ...]
+    revocations: tuple[Outcome, ...]
+    places: Mapping[str, int]
+    """For each commit and each head: how many outcomes there were with it."""
+
+    @classmethod
+    def of(cls, first: int, outcomes: tuple[Outcome, ...]) -> "Inheritance":
+        heads = {head: count for count, head in enumerate(heads_of(outcomes))}
+        commits = {each.commit: count for count, each in reversed(list(enumerate(outcomes, 1)))}
+        revocations = tuple(each for each in outcomes if each.revocation)
+        return cls(first=first, outcomes=outcomes, revocations=revocations, places=heads | commits)
+
+
+def outcome_of(case: Case) -> Outcome:
+    """Return that of a committed case."""
+    return Commit(ceremony=case.ceremony, entry=case.chain[-1].entry).outcome
+
+
+def list_outcomes(inherited: Inheritance, history: History, before: int) -> tuple[Outcome, ...]:
+    revoking = {each.commit: each for each in list_revocations(inherited, history, before, None)}
+    found = history.find(labels.COMMITS, before=before)
+    commits = (each.entry.digest for each in found if each.position > inherited.first)
+    return (*inherited.outcomes, *(revoking.get(each) or Outcome(commit=each) for each in commits))
+
+
+def list_revocations(
+    inherited: Inheritance, history: History, before: int, product: str | None
+) -> tuple[Outcome, ...]:
+    old = (
+        each
+        for each in inherited.revocations
+        if each.revocation and product in (None, each.revocation.product)
+    )
+    found = history.find(labels.revocations(product), before=before)
+    new = (load_case(history, each.entry.ceremony or "") for each in found if each.position > inherited.first)
+    return (*old, *map(outcome_of, new))
+
+
+def is_listed(case: Case, inherited: Inheritance) -> bool:
+    """V3.  Whether a commit is among the outcomes: a new log may have dropped it."""
+    commit = case.chain[-1]
+    return commit.position > inherited.first or commit.entry.digest in inherited.places
+
+
+def lies_within(case: Case, head: str, inherited: Inheritance, history: History) -> bool:
+    """V4.  Whether a listed commit is among the outcomes that one of their heads covers."""
+    commit = case.chain[-1]
+    if head in inherited.places:
+        return (
+            commit.position < inherited.first
+            and inherited.places[commit.entry.digest] <= inherited.places[head]
+        )
+    return any(commit.position <= each.position for each in history.find(labels.head(head)))
+
+
+def head_before(instant: datetime, inherited: Inheritance, history: History, before: int) -> str:
+    """Return the head that covers only commits known to be earlier than an instant: for ``good_until``."""
+    earlier = {each.entry.digest for each in history.find(labels.COMMITS) if each.entry.at < instant}
+    outcomes = list_outcomes(inherited, history, before)
+    count = max((count for count, each in enumerate(outcomes, 1) if each.commit in earlier), default=0)
+    return heads_of(outcomes[:count])[-1]

@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The policies and logs in a history.  They were verified before they were stored."""
+
+from functools import lru_cache
+from typing import Final
+
+from quorumseal.kernel.documents import read_payload
+from quorumseal.kernel.entries import Entry
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.roots import SignedPolicy
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.refusal import require
+from quorumseal.rules import labels
+from quorumseal.rules.history import History
+from quorumseal.value import Value
+
+MAX_REMEMBERED_POLICIES: Final = 32
+
+
+class LoggedPolicy(Value):
+    """What a policy entry holds."""
+
+    position: int
+    entry: Entry
+    signed: SignedPolicy
+
+    @classmethod
+    def of(cls, position: int, entry: Entry) -> "LoggedPolicy":
+        return cls(position=position, entry=entry, signed=SignedPolicy.read(Fields(entry.body)))
+
+    @property
+    def policy(self) -> Policy:
+        return read_policy(self.signed.policy.payload)
+
+    @property
+    def root(self) -> Root:
+        return read_root(self.signed.roots[-1].payload)
+
+
+@lru_cache(maxsize=MAX_REMEMBERED_POLICIES)
+def read_policy(payload: bytes) -> Policy:
+    return read_payload(payload, Policy)
+
+
+@lru_cache(maxsize=MAX_REMEMBERED_POLICIES)
+def read_root(payload: bytes) -> Root:
+    return read_payload(payload, Root)
+
+
+def load_policy(history: History, digest: str) -> LoggedPolicy:
+    found = history.find(labels.policy(digest))
+    require(bool(found), "policy.unknown", policy=digest)
+    return LoggedPolicy.of(found[0].position, found[0].entry)
+
+
+def all_policies(history: History) -> list[LoggedPolicy]:
+    """Return them with the oldest first."""
+    return [LoggedPolicy.of(each.position, each.entry) for each in history.find(labels.POLICIES)]
+
+
+def all_logs(history: History) -> list[LoggedPolicy]:
+    """Return the first entry of each log, the oldest first."""
+    return [LoggedPolicy.of(each.position, each.entry) for each in history.find(labels.LOGS)]
+
+
+def find_first_position(history: History, origin: str) -> int | None:
+    """Return where the log with this origin begins."""
+    return next((each.position for each in history.find(labels.origin(origin))), None)

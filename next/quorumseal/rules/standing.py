@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How a committed release stands now: what ``verify`` says of all its artifacts, with the newest status."""
+
+from collections.abc import Iterable
+from datetime import datetime
+from enum import StrEnum
+
+from quorumseal.kernel.entries import Outcome
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.tally import count
+from quorumseal.rules.cases import Case
+from quorumseal.rules.history import History
+from quorumseal.rules.outcomes import is_listed, lies_within
+from quorumseal.rules.state import LogState, revocations_of
+from quorumseal.value import Value
+
+
+class Condition(StrEnum):
+    """Of several that hold, the first counts.  It is the one that lasts, and says what to do."""
+
+    REVOKED = "revoked"
+    UNLISTED = "unlisted"
+    """A new log has not inherited it."""
+    REVOKED_KEY = "revoked-key"
+    """Its request, quorum or cosignatures need a key that was stolen by then."""
+    UNWITNESSED = "unwitnessed"
+    """It has no bundle, and will never get one."""
+    LAPSED = "lapsed"
+    HELD = "held"
+    AWAITS_WITNESS = "awaits-witness"
+    PROVISIONAL = "provisional"
+    GOOD = "good"
+
+
+class Standing(Value):
+    """The condition of a committed release, and why."""
+
+    condition: Condition
+    until: datetime | None
+    """The end of its hold, or else of its break-glass."""
+    revocations: tuple[Outcome, ...]
+    """The revocations and running holds that apply to it."""
+    void_keys: frozenset[str]
+    """The ids of the revoked keys that do not count for it."""
+
+
+def standing_of(case: Case, state: LogState, history: History, *, at: datetime) -> Standing:
+    """Judge a committed release or break-glass as V3 to V7 do."""
+    ceremony, policy, listed = case.ceremony, state.policy, is_listed(case, state.inherited)
+    applying = applying_to(case.request, revocations_of(state, history, case.request.product), at=at)
+    ends = [each.revocation.until for each in applying if each.revocation]
+    revoked = policy.revoked_keys if listed else ()
+    void = frozenset(
+        key.id for key in revoked if not lies_within(case, key.good_until, state.inherited, history)
+    )
+    log = ceremony.policy.log
+    witnesses = sum(each.name in case.witnessed and each.key.id not in void for each in log.witnesses)
+    is_awaited = any(
+        each.request == case.request.digest and at < each.until for each in state.witnessing.commits
+    )
+    holds = {
+        Condition.REVOKED: None in ends,
+        Condition.UNLISTED: not listed,
+        Condition.REVOKED_KEY: bool(void)
+        and (
+            not count(ceremony, ceremony.policy, void).is_approved
+            or (case.is_witnessed and witnesses < log.threshold)
+        ),
+        Condition.UNWITNESSED: not (case.is_witnessed or is_awaited),
+        Condition.LAPSED: ceremony.until is not None
+        and not (at < ceremony.until and count(ceremony, policy).is_approved),
+        Condition.HELD: bool(ends),
+        Condition.AWAITS_WITNESS: not case.is_witnessed,
+        Condition.PROVISIONAL: ceremony.until is not None,
+        Condition.GOOD: True,
+    }
+    condition = next(each for each in Condition if holds[each])
+    until = max(filter(None, ends)) if condition is Condition.HELD else ceremony.until
+    return Standing(condition=condition, until=until, revocations=applying, void_keys=void)
+
+
+def applying_to(request: Request, revocations: Iterable[Outcome], *, at: datetime) -> tuple[Outcome, ...]:
+    """V6.  Return the revocations and running holds of a request's version or bytes that it does not lift."""
+    hashes = {each.digest.sha256 for each in request.artifacts}
+    return tuple(
+        each
+        for each in revocations
+        if each.commit not in request.lifts
+        and (about := each.revocation) is not None
+        and about.holds_at(at)
+        and about.product == request.product
+        and (about.version == request.version or about.artifacts & hashes)
+    )

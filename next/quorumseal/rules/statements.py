@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What holds for every statement: how it is read, who may sign it, and how large it may be."""
+
+from collections.abc import Set
+from datetime import datetime
+from typing import Final
+
+from quorumseal.kernel.documents import (
+    MAX_CLOCK_SKEW,
+    MAX_DOCUMENT_BYTES,
+    NOTHING,
+    Subject,
+    read_payload_about,
+    write_payload,
+)
+from quorumseal.kernel.policy import Policy
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Approval, Rejection, Request, Statement
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.strict_json.document import read_json
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules import labels
+from quorumseal.rules.history import History
+from quorumseal.rules.notes import Block, Declaration, Extension, Reminder, Report
+
+MAX_REQUEST_BYTES: Final = 256 << 10
+MAX_STATEMENT_BYTES: Final = 4 << 10
+"""Of any other, without the artifacts that an approval repeats."""
+
+_DECLARATIONS: Final[tuple[type[Declaration], ...]] = (Extension, Reminder, Report, Block)
+
+
+def read_statement(payload: bytes) -> Statement:
+    """Return a statement of any kind, unverified.  Only its ceremony knows an approval's true subjects."""
+    claimed = tuple(
+        map(Subject.read, Fields(read_json(payload, max_bytes=MAX_DOCUMENT_BYTES)).objects("subject"))
+    )
+    kinds: dict[type[Statement], tuple[Subject, ...]] = {Approval: claimed}
+    kinds |= dict.fromkeys((Request, Rejection, *_DECLARATIONS), NOTHING)
+    return read_payload_about(payload, kinds)
+
+
+def read_declaration(payload: bytes) -> Declaration:
+    """Return one, unverified."""
+    return read_payload_about(payload, dict.fromkeys(_DECLARATIONS, NOTHING))
+
+
+def open_declaration(envelope: Envelope, policy: Policy) -> tuple[Declaration, Key]:
+    """Return a declaration, and the listed key that signed it."""
+    signed = policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
+    if not signed:
+        raise Refusal("statement.signature")
+    return read_declaration(envelope.payload), signed[0].key
+
+
+def check_statement(
+    statement: Statement, key: Key, policy: Policy, blocked: Set[str], history: History, *, at: datetime
+) -> None:
+    name = statement.signer
+    is_listed = any(each.name == name and key in each.keys for each in policy.signers)
+    require(is_listed, "key.unlisted", signer=name)
+    require(key.id not in blocked, "key.blocked", signer=name)
+    # A changed page can get a passkey to sign anything, so it only decides (C6).
+    require(not key.is_passkey or isinstance(statement, Approval | Rejection), "statement.passkey")
+    # A wrong clock must not stop a veto.
+    is_timely = statement.signed_at <= at + MAX_CLOCK_SKEW or isinstance(statement, Rejection)
+    require(is_timely, "statement.time", dated=statement.signed_at, now=at)
+    limit = MAX_REQUEST_BYTES if isinstance(statement, Request) else MAX_STATEMENT_BYTES
+    require(len(write_payload(statement)) <= limit, "statement.too_large", limit=limit)
+    require(not history.find(labels.statement(statement.digest)), "statement.repeated")

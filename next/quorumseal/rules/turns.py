@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Who can still act in an open ceremony, and whose turn it is.  Blocked keys count for nothing."""
+
+from collections.abc import Mapping, Set
+
+from quorumseal.kernel.ceremony import Ceremony, SignedDecision
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.signers import Key, Signer
+from quorumseal.kernel.statements import Approval
+from quorumseal.kernel.tally import Tally, count
+from quorumseal.rules.cases import Case
+from quorumseal.rules.state import LogState
+from quorumseal.value import replace
+
+
+def tally_of(ceremony: Ceremony, blocked: Set[str]) -> Tally:
+    """Count without blocked keys.  Whoever approved with one is awaited again, if they have another."""
+    policy = ceremony.policy
+    tally = count(_without(ceremony, blocked), policy, blocked)
+    if not blocked:
+        return tally
+    able = {each.name for each in policy.signers if _approving_keys(each, ceremony, blocked)}
+    seats = (
+        replace(each, awaited=tuple(name for name in each.awaited if name in able)) for each in tally.seats
+    )
+    return replace(tally, seats=tuple(seats))
+
+
+def whose_turn(case: Case, state: LogState) -> Mapping[str, tuple[str, ...]]:
+    """Return who is invited now, for each role of the quorum.  Only a plain release goes by turns."""
+    seats = tally_of(case.ceremony, state.blocked).seats
+    awaited = {each.role: () if case.ending else each.awaited for each in seats}
+    turns = state.terms.turns if case.request.action is Action.RELEASE else ()
+    short = {each.role for each in seats if each.awaited and len(each.signers) < each.threshold}
+    first = next((index for index, role in enumerate(turns) if role in short), len(turns))
+    return awaited | {role: () for role in turns[first + 1 :] if role in awaited and role != turns[first]}
+
+
+def who_could_veto(ceremony: Ceremony, blocked: Set[str]) -> tuple[str, ...]:
+    """Return who has a veto and a key, and has neither asked nor decided."""
+    rule = ceremony.rule
+    spoken = {
+        *ceremony.request.requesters,
+        *(each.decision.signer for each in _without(ceremony, blocked).decisions),
+    }
+    holders = (each for each in ceremony.policy.signers if rule and each.roles & rule.veto)
+    able = (each.name for each in holders if any(key.id not in blocked for key in each.keys))
+    return tuple(sorted(set(able) - spoken))
+
+
+def count_at_best(ceremony: Ceremony, blocked: Set[str]) -> Tally:
+    """Count as if everybody approved who can, in all their roles and with all checks."""
+    request, rule = ceremony.request, ceremony.rule
+    checks = frozenset(check for need in (rule.quorum if rule else ()) for check in need.checks)
+    hoped = (
+        SignedDecision(
+            decision=Approval(
+                signer=signer.name,
+                signed_at=request.signed_at,
+                request=request.digest,
+                roles=signer.roles,
+                checks=checks,
+            ),
+            key=key,
+        )
+        for signer in ceremony.policy.signers
+        for key in _approving_keys(signer, ceremony, blocked)
+    )
+    return count(replace(ceremony, decisions=(*ceremony.decisions, *hoped)), ceremony.policy, blocked)
+
+
+def _approving_keys(signer: Signer, ceremony: Ceremony, blocked: Set[str]) -> list[Key]:
+    takes_passkeys = ceremony.request.action is not Action.BREAK_GLASS  # C6
+    return [key for key in signer.keys if key.id not in blocked and (takes_passkeys or not key.is_passkey)]
+
+
+def _without(ceremony: Ceremony, blocked: Set[str]) -> Ceremony:
+    """A rejection is final, whoever has the key now."""
+    kept = (
+        each
+        for each in ceremony.decisions
+        if not (isinstance(each.decision, Approval) and each.key.id in blocked)
+    )
+    return replace(ceremony, decisions=tuple(kept)) if blocked else ceremony

@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What may be asked about a version, after all that was approved.  One version has one set of bytes.
+
+Open requests do not count here: no member can keep another from asking.
+"""
+
+from collections.abc import Sequence
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules import labels
+from quorumseal.rules.cases import Case, labelled_cases, release_name
+from quorumseal.rules.history import History
+from quorumseal.rules.notes import Report
+from quorumseal.rules.standing import Condition, applying_to, standing_of
+from quorumseal.rules.state import LogState, revocations_of
+
+QUARTER: Final = timedelta(days=91)
+MAX_HOLDS_PER_SIGNER: Final = 2
+"""Of one version.  Otherwise two people could keep a release back for ever, which is a revocation."""
+
+
+def check_version(request: Request, state: LogState, history: History, *, at: datetime) -> None:
+    released = labelled_cases(history, labels.released(request.product, request.version))
+    if request.action.releases:
+        _check_release(request, released, state, history, at)
+    else:
+        _check_revocation(request, released, state, history)
+
+
+def _check_release(
+    request: Request, released: Sequence[Case], state: LogState, history: History, at: datetime
+) -> None:
+    release, revocations = release_name(request), revocations_of(state, history, request.product)
+    require(request.lifts <= {each.commit for each in revocations}, "request.lifts", release=release)
+    applying = (each.revocation for each in applying_to(request, revocations, at=at) if each.revocation)
+    for about in sorted(applying, key=lambda each: each.until is not None):
+        facts = {"release": f"{about.product}@{about.version}", "asked": release}
+        if about.until is None:
+            raise Refusal("release.revoked", **facts)
+        raise Refusal("release.held", until=about.until, **facts)
+
+    # A second break-glass would prolong the first.
+    require(not released or request.action is Action.RELEASE, "request.already_approved", release=release)
+    for earlier in released:
+        standing = standing_of(earlier, state, history, at=at)
+        # Only a revocation of the version stops all its old files; one of shared bytes leaves the others.
+        about = (each.revocation for each in standing.revocations if each.revocation)
+        if not any(each.until is None and each.version == request.version for each in about):
+            require(
+                {*earlier.request.artifacts} == {*request.artifacts}, "request.other_bytes", release=release
+            )
+        stands = standing.condition in (Condition.GOOD, Condition.AWAITS_WITNESS)
+        is_full = earlier.request.action is Action.RELEASE
+        require(not (stands and is_full), "request.already_approved", release=release)
+
+
+def _check_revocation(request: Request, released: Sequence[Case], state: LogState, history: History) -> None:
+    release, hashes = release_name(request), {each.digest.sha256 for each in request.artifacts}
+    # After a loss, there may be releases whose entries nobody has.
+    require(bool(released) or state.first > 0, "release.unknown", release=release)
+    known = {each.digest.sha256 for case in released for each in case.request.artifacts}
+    require(not released or hashes <= known, "request.foreign_bytes", release=release)
+
+    lifted = {commit for case in released for commit in case.request.lifts}
+    unlifted = (each for each in revocations_of(state, history, request.product) if each.commit not in lifted)
+    about = (each.revocation for each in unlifted if each.revocation)
+    final = [each for each in about if each.version == request.version and each.until is None]
+    adds = not final or not hashes <= {each for revocation in final for each in revocation.artifacts}
+    require(adds, "request.already_revoked", release=release)
+    if request.action is Action.HOLD:
+        earlier = (each.request for each in labelled_cases(history, labels.revocations(request.product)))
+        own = sum((each.signer, each.version) == (request.signer, request.version) for each in earlier)
+        require(own < MAX_HOLDS_PER_SIGNER, "hold.repeated", release=release, limit=own)
+
+
+def check_quota(product: str, state: LogState, history: History, *, at: datetime) -> None:
+    """Refuse one more break-glass release of a product."""
+    limit = state.terms.break_glass_per_quarter
+    recent = [each for each in history.find(labels.break_glass(product)) if at < each.entry.at + QUARTER]
+    require(len(recent) < limit, "break_glass.quota", product=product, limit=limit)
+
+
+def reports_due(product: str, state: LogState, history: History) -> list[tuple[Case, datetime]]:
+    """Return the break-glass releases of a product that have no report, and when each is due."""
+    cases = labelled_cases(history, labels.break_glass(product))
+    unreported = (each for each in cases if not each.declarations(Report))
+    return [(each, each.chain[-1].entry.at + state.terms.report_within) for each in unreported]
