@@ -17,8 +17,8 @@ from coordinator.writer.writer import Writer
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import Refusal, require
-from quorumseal.rules.cases import Case, load_case
-from quorumseal.rules.publication import bundle_name
+from quorumseal.rules.cases import load_case
+from quorumseal.rules.publication import bundle_name, witnessed_since
 from quorumseal.wire.link import Published
 
 MAX_DELIVERY_WAIT_SECONDS: Final = 2.0
@@ -26,10 +26,6 @@ _BOOKMARK_NAME: Final = ".quorumseal-delivered"
 _IDLE_SECONDS: Final = 10.0
 _REST_FACTOR: Final = 4
 """Python runs one thread at a time: a place takes a fifth of it at most, however long the status is."""
-
-
-def witnessed_since(history: Transaction, position: int) -> list[Case]:
-    raise NotImplementedError
 
 
 class Publisher:

@@ -18,6 +18,7 @@ from quorumseal.governance.workability import check_plan
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.proofs.signatures.keys import Scheme
+from quorumseal.rules.history import MemoryStore
 from quorumseal.rules.proposals import Proposal, check_follows
 from quorumseal.rules.terms import terms_of
 from quorumseal.value import replace
@@ -32,7 +33,7 @@ def check_founding(
     root, policy = proposal.root, proposal.policy
     if root is None or root.organisation != organisation:
         raise unsafe(f"What the coordinator proposes does not found {organisation}")
-    check_follows(proposal, None)
+    check_follows(proposal, None, MemoryStore())
     keyring = replace(keyring_of(policy), revoked=(), release_keys=())
     _check_drafted(proposal, root, keyring, Past(), at_once=False, at=at)
     if keyring.keys_of(name) != own:

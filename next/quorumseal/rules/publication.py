@@ -6,9 +6,11 @@ from datetime import datetime
 from itertools import islice
 from typing import Final, TypeAlias
 
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW
 from quorumseal.kernel.entries import EntryType
 from quorumseal.kernel.policy import Action, Log
 from quorumseal.kernel.roots import SignedPolicy
+from quorumseal.kernel.statements import MAX_OPEN_TIME
 from quorumseal.kernel.status import MAX_RECENT_CEREMONIES, RecentCeremony, Status
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.kernel.witnesses import Proof
@@ -32,13 +34,34 @@ def make_bundle(case: Case, history: History, prove: Prover) -> Bundle:
     """Return the bundle of a witnessed case."""
     require(case.is_witnessed, "release.unwitnessed", release=case.release)
     policy = case.ceremony.policy
-    found = history.find(labels.ceremony(case.request.digest))
-    notes = (each for each in found if each.entry.type is EntryType.NOTE and each.entry.ceremony is None)
     return Bundle(
         signed=load_policy(history, policy.digest).signed,
         entries=tuple(each.entry for each in case.chain),
-        proofs=_prove(case.chain[-1], notes, policy.log, history, prove),
+        proofs=_prove(case.chain[-1], _cosignatures_of(case, history), policy.log, history, prove),
     )
+
+
+def witnessed_since(history: History, position: int) -> list[Case]:
+    """Return the cases that got their bundle at a position or later, in the order of their commits."""
+    cases: list[Case] = []
+    earlier = history.find(labels.COSIGNATURES, newest=1, before=position)
+    before = None
+    while commits := history.find(labels.COMMITS, newest=1, before=before):
+        commit = commits[0].entry
+        if earlier and commit.at + MAX_OPEN_TIME + MAX_CLOCK_SKEW < earlier[0].entry.at:
+            break  # its request had expired
+        case, before = load_case(history, commit.ceremony or ""), commits[0].position
+        if case.is_witnessed and _cosignatures_of(case, history)[-1].position >= position:
+            cases.append(case)
+        elif case.is_witnessed:
+            # Its witnesses saw all earlier commits.  Those of another policy may have needed others.
+            before = load_policy(history, commit.policy).position
+    return cases[::-1]
+
+
+def _cosignatures_of(case: Case, history: History) -> list[Logged]:
+    found = history.find(labels.ceremony(case.request.digest))
+    return [each for each in found if each.entry.type is EntryType.NOTE and each.entry.ceremony is None]
 
 
 def bundle_name(case: Case) -> str:

@@ -48,8 +48,8 @@ def _check_release(
     for earlier in released:
         standing = standing_of(earlier, state, history, at=at)
         # Only a revocation of the version stops all its old files; one of shared bytes leaves the others.
-        about = (each.revocation for each in standing.revocations if each.revocation)
-        if not any(each.until is None and each.version == request.version for each in about):
+        against = (each.revocation for each in standing.revocations if each.revocation)
+        if not any(each.until is None and each.version == request.version for each in against):
             require(
                 {*earlier.request.artifacts} == {*request.artifacts}, "request.other_bytes", release=release
             )
