@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The log's clock is never the only one that says so."""
+
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from coordinator.process.clock import LogClock
+from tests.stage.clocks import Time
+
+NOW = datetime(2027, 3, 1, 9, tzinfo=UTC)
+MINUTE, HOUR, YEAR = timedelta(minutes=1), timedelta(hours=1), timedelta(days=365)
+SKEW, MOMENT = 5 * MINUTE, timedelta(milliseconds=1)
+far_off = pytest.mark.parametrize("off", [HOUR, -HOUR, YEAR, -YEAR])
+
+
+def objection(clock: LogClock, head: datetime | None = None) -> str:
+    return str(clock.find_refusal(head) or clock.find_doubt() or "")
+
+
+def test_a_clock_may_lag_behind_the_newest_entry_only_by_the_skew() -> None:
+    clock = Time(NOW).clock()
+    assert not objection(clock, NOW + SKEW)
+    assert "by the newest entry" in objection(clock, NOW + SKEW + MOMENT)
+
+
+@pytest.mark.parametrize("off", [YEAR, -YEAR, SKEW + MINUTE + MOMENT, -SKEW - MOMENT])
+def test_a_wrong_clock_alone_dates_nothing_and_goes_on_once_it_is_set(off: timedelta) -> None:
+    time = Time(NOW + off)
+    clock = time.clock(agreed=False)
+    assert "no caller's clock has agreed" in objection(clock)
+    clock.compare_with_caller(NOW)
+    assert "by the clock of the last caller" in objection(clock)
+    time.now = NOW
+    clock.compare_with_caller(NOW)
+    assert not objection(clock)
+
+
+@far_off
+def test_one_caller_with_a_wrong_clock_neither_ends_anything_nor_stops_the_others(off: timedelta) -> None:
+    clock = Time(NOW).clock(agreed=False)
+    clock.compare_with_caller(NOW + off)
+    assert objection(clock)
+    clock.compare_with_caller(NOW)
+    clock.compare_with_caller(NOW + off)
+    assert not objection(clock)
+
+
+@far_off
+def test_a_clock_that_was_set_writes_nothing_until_it_is_right_or_another_agrees(off: timedelta) -> None:
+    time = Time(NOW)
+    clock = time.clock()
+    time.pass_by(timedelta(days=3))
+    assert not objection(clock), "through a quiet night no caller is needed"
+    time.now += off
+    assert "by the time that has passed" in objection(clock)
+    time.now -= off
+    assert not objection(clock)
+    time.now += HOUR  # in which the whole machine stood still, and counted nothing
+    clock.compare_with_caller(time.now)
+    assert not objection(clock)
+
+
+@far_off
+def test_a_member_whose_clock_is_as_wrong_as_one_that_was_set_outvotes_no_others(off: timedelta) -> None:
+    time = Time(NOW)
+    clock = time.clock()
+    time.now += off
+    for _ in range(20):
+        clock.compare_with_caller(time.now)
+        assert objection(clock)
+        time.pass_by(MINUTE)
+        clock.compare_with_caller(time.now - off)
+    time.pass_by(6 * MINUTE)  # in which the others say nothing: the machine may have stood still
+    clock.compare_with_caller(time.now)
+    assert not objection(clock)
+
+
+@far_off
+def test_nothing_is_written_while_clock_and_database_differ(off: timedelta) -> None:
+    clock = Time(NOW).clock()
+    clock.compare_with_database(lambda: NOW + off)
+    assert not clock.is_near_database
+    assert "by the database's clock" in objection(clock)
+    clock.compare_with_database(lambda: NOW + timedelta(seconds=1))
+    assert not objection(clock)
+
+
+def test_a_database_that_answers_late_has_no_wrong_clock() -> None:
+    time = Time(NOW)
+    clock = time.clock()
+
+    def answer() -> datetime:
+        time.pass_by(HOUR)
+        return time.now - HOUR / 2
+
+    clock.compare_with_database(answer)
+    assert clock.is_near_database
+
+
+def test_a_database_that_agrees_proves_nothing_for_it_may_run_on_the_same_clock() -> None:
+    clock = Time(NOW).clock(agreed=False)
+    clock.compare_with_database(lambda: NOW)
+    assert objection(clock)
+
+
+def test_small_steps_ahead_add_up() -> None:
+    time = Time(NOW)
+    clock = time.clock()
+    for _ in range(7):
+        assert not objection(clock)
+        time.pass_by(MINUTE)
+        time.now += timedelta(seconds=45)
+    assert objection(clock)
+
+
+def test_times_are_cut_to_whole_milliseconds() -> None:
+    assert Time(NOW + timedelta(microseconds=999)).clock().now() == NOW

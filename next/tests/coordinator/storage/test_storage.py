@@ -1,0 +1,210 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which databases are opened, and what a transaction does in them."""
+
+import sqlite3
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from datetime import UTC, datetime
+from pathlib import Path
+
+import pytest
+
+from coordinator.storage.engines import Engines, address_of
+from coordinator.storage.failures import LostRaceError
+from coordinator.storage.storage import Storage, Transaction
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.entries import FIRST_HEAD, Entry, EntryType
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.history import Logged, MemoryStore
+
+AT = datetime(2027, 3, 1, tzinfo=UTC)
+TEXT = Attachment.of(b"why", salt=bytes(16))
+
+
+@pytest.fixture
+def storage(database_url: str) -> Iterator[Storage]:
+    with closing(Storage(database_url, "acme", create=True)) as opened:
+        yield opened
+
+
+def note(position: int) -> Logged:
+    entry = Entry(type=EntryType.NOTE, at=AT, policy=FIRST_HEAD, body={"number": position})
+    return Logged(position=position, entry=entry)
+
+
+def write(transaction: Transaction) -> None:
+    transaction.write_entries([b"nodes"] * len(transaction.added), checkpoint=b"", snapshot=b"")
+
+
+def code_of_opening(database: str, organisation: str = "acme", *, create: bool = True) -> str:
+    with pytest.raises(ExplainedError) as refused:
+        Storage(database, organisation, create=create)
+    return refused.value.code
+
+
+def test_it_finds_what_a_store_in_memory_finds_whether_stored_or_only_added(storage: Storage) -> None:
+    model, odd = MemoryStore(), "a label with \0 and \ud800" * 500
+    with storage.writing() as transaction:
+        for position in range(8):
+            for store in (model, transaction):
+                store.add(note(position), ["all"] if position % 2 else ["all", odd])
+            if position == 4:
+                write(transaction)
+        for label in ("all", odd, "none"):
+            for newest in (None, 0, 1, 4, 99):
+                for before in (None, 0, 3, 6, 99):
+                    found = transaction.find(label, newest=newest, before=before)
+                    assert found == model.find(label, newest=newest, before=before)
+        write(transaction)
+    with storage.reading(3) as earlier:
+        assert earlier.find("all", before=99) == model.entries[:3]
+
+
+def test_an_attempt_that_raises_leaves_nothing_and_keeps_what_came_before(storage: Storage) -> None:
+    with storage.writing() as transaction:
+        transaction.add(note(0), ["all"])
+        transaction.put_paper("invitation", "alice", b"first")
+        with suppress(KeyError), transaction.attempt():
+            transaction.add(note(1), ["all"])
+            transaction.put_paper("invitation", "alice", None)
+            transaction.put_attachment(TEXT)
+            assert transaction.papers("invitation") == {}
+            assert transaction.attachments([TEXT.digest]) == {TEXT.digest: TEXT}
+            raise KeyError
+        assert transaction.find("all") == [note(0)]
+        write(transaction)
+    with storage.reading() as transaction:
+        assert (transaction.size, transaction.papers("invitation")) == (1, {"alice": b"first"})
+        assert transaction.attachments([TEXT.digest]) == {}
+
+
+def test_papers_are_replaced_and_removed_and_an_attachment_may_come_twice(storage: Storage) -> None:
+    for data in (b"first", b"second", None):
+        with storage.writing() as transaction:
+            transaction.put_paper("invitation", "alice", data)
+            transaction.put_attachment(TEXT)
+        with storage.reading() as transaction:
+            assert transaction.find_paper("invitation", "alice") == data
+            assert transaction.find_paper("invitation", "\0") is None
+            assert transaction.attachments([TEXT.digest, "\0"]) == {TEXT.digest: TEXT}
+
+
+def test_entries_follow_only_the_head_that_is_there(storage: Storage) -> None:
+    with storage.writing() as transaction:
+        transaction.add(note(0), [])
+        write(transaction)
+    with storage.engines.writing() as connection:
+        stale = Transaction(connection, 0)
+        stale.add(note(0), [])
+        with pytest.raises(LostRaceError):
+            write(stale)
+
+
+def test_a_reader_sees_one_moment(storage: Storage) -> None:
+    with storage.reading() as reader:
+        with storage.writing() as transaction:
+            transaction.put_paper("invitation", "alice", b"later")
+        assert reader.papers("invitation") == {}
+
+
+def test_programs_that_write_take_turns(storage: Storage, database_url: str) -> None:
+    def count(_: int) -> None:
+        with closing(Storage(database_url, "acme")) as own, own.writing() as transaction:
+            transaction.put_paper("tally", "", (transaction.find_paper("tally", "") or b"") + b"|")
+
+    with ThreadPoolExecutor(4) as pool:
+        [*pool.map(count, range(8))]
+    with storage.reading() as transaction:
+        assert transaction.find_paper("tally", "") == b"|" * 8
+
+
+def test_two_coordinators_may_meet_on_an_empty_database(database_url: str) -> None:
+    with ThreadPoolExecutor(4) as pool:
+        [*pool.map(lambda _: Storage(database_url, "acme", create=True).close(), range(4))]
+
+
+@pytest.mark.parametrize(
+    ("harm", "code"),
+    [
+        ("CREATE TABLE log_head (size INTEGER)", "coordinator.database_format"),
+        ("UPDATE identity SET version = 99", "coordinator.database_format"),
+        ("UPDATE identity SET organisation = 'zebra'", "coordinator.other_organisation"),
+        ("DROP TABLE labels", "coordinator.incomplete"),
+        ("DELETE FROM identity", "coordinator.incomplete"),
+        ("DELETE FROM head", "coordinator.incomplete"),
+        ("UPDATE head SET size = 7", "coordinator.incomplete"),
+    ],
+)
+def test_a_bad_database_is_refused(storage: Storage, database_url: str, harm: str, code: str) -> None:
+    with storage.engines.writing() as connection:
+        connection.exec_driver_sql(harm)
+    assert code_of_opening(database_url) == code
+
+
+@pytest.mark.slow
+def test_a_dump_whose_keys_have_not_arrived_is_refused(postgresql_url: str) -> None:
+    with closing(Storage(postgresql_url, "acme", create=True)) as made, made.engines.writing() as connection:
+        connection.exec_driver_sql("ALTER TABLE papers DROP CONSTRAINT papers_key")
+    assert code_of_opening(postgresql_url) == "coordinator.incomplete"
+
+
+@pytest.mark.slow
+def test_a_postgresql_that_may_forget_commits_is_refused(postgresql_url: str) -> None:
+    forgetful = f"{postgresql_url}?options=-c%20synchronous_commit%3Doff"
+    assert code_of_opening(forgetful) == "coordinator.storage_unsafe"
+
+
+def test_nothing_is_made_unless_that_is_asked_for(database_url: str, tmp_path: Path) -> None:
+    assert code_of_opening(database_url, create=False) == "coordinator.no_database"
+    assert not [*tmp_path.iterdir()]
+
+
+@pytest.mark.parametrize(
+    ("database", "code"),
+    [
+        ("sqlite:///:memory:", "usage.database"),
+        ("mysql://db.example/log", "usage.database"),
+        ("postgresql://alice:se@cret@db.example/log", "usage.database"),
+        ("postgresql://alice:secret@127.0.0.1:1/log", "coordinator.cannot_write"),
+        ("/no/such/folder/log.db", "coordinator.cannot_write"),
+    ],
+)
+def test_an_address_that_leads_nowhere_is_refused_without_its_password(database: str, code: str) -> None:
+    with pytest.raises(ExplainedError) as refused:
+        Storage(database, "acme", create=True)
+    assert refused.value.code == code
+    assert "cret" not in str(refused.value)
+
+
+def test_an_address_is_shown_without_its_password() -> None:
+    assert "secret" not in address_of("postgresql://alice:secret@db.example/log?password=secret")
+
+
+def test_another_file_is_no_database(tmp_path: Path) -> None:
+    (tmp_path / "log.db").write_bytes(b"something else" * 100)
+    assert code_of_opening(str(tmp_path / "log.db")) == "coordinator.storage"
+
+
+def test_a_file_is_its_owners_alone_and_durable_and_readers_cannot_write(tmp_path: Path) -> None:
+    with closing(Engines(str(tmp_path / "log.db"))) as engines:
+        with engines.writing() as connection:
+            assert connection.exec_driver_sql("PRAGMA synchronous").scalar() == 2
+            assert connection.exec_driver_sql("PRAGMA journal_mode").scalar() == "wal"
+        with pytest.raises(ExplainedError, match="readonly"), engines.reading() as connection:
+            connection.exec_driver_sql("CREATE TABLE other (number INTEGER)")
+    assert (tmp_path / "log.db").stat().st_mode & 0o777 == 0o600
+
+
+def test_finding_a_label_reads_no_whole_table(tmp_path: Path) -> None:
+    asked: list[str] = []
+    with (
+        closing(Storage(str(tmp_path / "log.db"), "acme", create=True)) as storage,
+        storage.reading(9) as reader,
+    ):
+        driver = reader.connection.connection.driver_connection
+        assert isinstance(driver, sqlite3.Connection)
+        driver.set_trace_callback(asked.append)
+        reader.find("all", newest=1)
+        plan = [row[3] for row in driver.execute(f"EXPLAIN QUERY PLAN {asked[-1]}")]
+    assert [step.split()[0] for step in plan] == ["SEARCH", "SEARCH"]
