@@ -25,7 +25,6 @@ class Limits(Value):
 
     calls: int = 16_384
     """In progress, of all callers.  An agent that waits for news has one."""
-    calls_per_caller: int = 1024
     turns_per_caller: int = 4
     """Calls whose message or answer is in memory.  The messages of the others stay with their sender."""
     calls_per_connection: int = 8
@@ -38,6 +37,10 @@ class Limits(Value):
     """How long calls in progress may take to finish when the coordinator stops."""
     attached_bytes_per_day: int = 256 * MIB
     """For each signer."""
+
+    @property
+    def calls_per_caller(self) -> int:
+        return max(1, self.calls // 16)
 
 
 def raise_open_files() -> int:

@@ -15,7 +15,13 @@ from quorumseal.refusal import Refusal
 from quorumseal.wire.call_tokens import CALL_HEADER, TOKEN_RENEWED_AFTER, CallToken
 from quorumseal.wire.invitations import SERVER_NAME, read_addresses
 from quorumseal.wire.messages import SERVICE
-from quorumseal.wire.refusals import PASSING_CODES, REFUSAL_TRAILER, CoordinatorRefusal, read_refusal
+from quorumseal.wire.refusals import (
+    PASSING_CODES,
+    REFUSAL_TRAILER,
+    STOPPING_CODES,
+    CoordinatorRefusal,
+    read_refusal,
+)
 
 PATIENCE_SECONDS: Final = 10.0
 """Longer than a standby needs to take over, so that no command fails meanwhile."""
@@ -73,6 +79,8 @@ class Channels:
                 try:
                     answer = self._attempt(self._channels[index], method, request, seconds)
                 except _NoAnswerError as failure:
+                    if failure.cause in STOPPING_CODES:
+                        raise self.unreachable(failure.cause) from None
                     causes.append(failure.cause)
                 else:
                     self._current = index
@@ -118,7 +126,7 @@ def _read_error(error: grpc.RpcError) -> Exception:
     for name, value in trailers:
         if name == REFUSAL_TRAILER:
             refusal = read_refusal(value)
-            return _NoAnswerError(refusal.code) if refusal.code in PASSING_CODES else refusal
+            return _NoAnswerError(refusal.code) if refusal.code in PASSING_CODES | STOPPING_CODES else refusal
     details = error.details() or ""
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
         return _NoAnswerError("slow")

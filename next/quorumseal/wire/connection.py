@@ -87,20 +87,21 @@ class Connection:
 
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         found: dict[str, Attachment] = {}
-        wanted, seconds = sorted(set(digests)), CALL_SECONDS
+        wanted, with_large = sorted(set(digests)), False
         ends_at = time.monotonic() + TRANSFER_SECONDS
         while wanted:
             asked, wanted = wanted[:MAX_DIGESTS_PER_CALL], wanted[MAX_DIGESTS_PER_CALL:]
-            answer = self._call(wire.GetAttachmentRequest(digests=asked), wire.GetAttachmentResponse, seconds)
+            seconds = min(TRANSFER_SECONDS if with_large else CALL_SECONDS, ends_at - time.monotonic())
+            if seconds <= 0:
+                raise self._channels.unreachable("slow")
+            request = wire.GetAttachmentRequest(digests=asked, with_large=with_large)
+            answer = self._call(request, wire.GetAttachmentResponse, seconds)
             with _reading_answer():
                 sent = [Attachment(data=data) for data in at_most(len(asked), answer.attachments)]
                 deferred = set(at_most(len(asked), answer.deferred)).intersection(asked)
             found |= {digest: each for each in sent if (digest := each.digest) in asked}
-            if deferred:
-                wanted, seconds = [*sorted(deferred), *wanted], TRANSFER_SECONDS
-            seconds = min(seconds, ends_at - time.monotonic())
-            if wanted and seconds <= 0:
-                raise self._channels.unreachable("slow")
+            require(not with_large or len(deferred) < len(asked), "coordinator.answer")
+            wanted, with_large = [*sorted(deferred), *wanted], bool(deferred)
         return found
 
     def get_published(self, request: str | None) -> Published:

@@ -31,6 +31,9 @@ PASSING_CODES: Final = frozenset(
 )
 """Another coordinator, or this one in a moment, may answer."""
 
+STOPPING_CODES: Final = frozenset({"coordinator.log_key", "log.restored", "log.rewound"})
+"""This coordinator writes nothing until people have acted.  It has not judged what was sent."""
+
 _CODE: Final = re.compile(r"[a-z_]{1,24}\.[a-z_]{1,32}")
 _FACT_NAME: Final = re.compile(r"[a-z_]{1,24}")
 _WORD: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/@+~-]{0,127}")
@@ -74,7 +77,7 @@ def read_refusal(data: bytes) -> CoordinatorRefusal:
 
 
 def may_refuse_with(code: str) -> bool:
-    is_listed = code in _CODES or code in PASSING_CODES or code.partition(".")[0] in _FAMILIES
+    is_listed = code in _CODES | PASSING_CODES | STOPPING_CODES or code.partition(".")[0] in _FAMILIES
     return is_listed and exit_code_of(code) is Exit.REFUSED
 
 

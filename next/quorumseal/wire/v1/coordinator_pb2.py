@@ -25,7 +25,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n$quorumseal/wire/v1/coordinator.proto\x12\rquorumseal.v1\"\x8c\x01\n\x07Refusal\x12\x0c\n\x04\x63ode\x18\x01 \x01(\t\x12\x30\n\x05\x66\x61\x63ts\x18\x02 \x03(\x0b\x32!.quorumseal.v1.Refusal.FactsEntry\x1a\x41\n\nFactsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\"\n\x05value\x18\x02 \x01(\x0b\x32\x13.quorumseal.v1.Fact:\x02\x38\x01\"\x87\x01\n\x04\x46\x61\x63t\x12\x0e\n\x04text\x18\x01 \x01(\tH\x00\x12\x10\n\x06number\x18\x02 \x01(\x03H\x00\x12\x11\n\x07instant\x18\x03 \x01(\tH\x00\x12*\n\x05texts\x18\x04 \x01(\x0b\x32\x19.quorumseal.v1.Fact.TextsH\x00\x1a\x16\n\x05Texts\x12\r\n\x05texts\x18\x01 \x03(\tB\x06\n\x04kind\"{\n\x08\x45nvelope\x12\x0f\n\x07payload\x18\x01 \x01(\x0c\x12\x35\n\nsignatures\x18\x02 \x03(\x0b\x32!.quorumseal.v1.Envelope.Signature\x1a\'\n\tSignature\x12\r\n\x05keyid\x18\x01 \x01(\t\x12\x0b\n\x03sig\x18\x02 \x01(\x0c\"O\n\x0cStartRequest\x12*\n\tstatement\x18\x01 \x01(\x0b\x32\x17.quorumseal.v1.Envelope\x12\x13\n\x0b\x61ttachments\x18\x02 \x03(\x0c\"\x0f\n\rStartResponse\"P\n\rDecideRequest\x12*\n\tstatement\x18\x01 \x01(\x0b\x32\x17.quorumseal.v1.Envelope\x12\x13\n\x0b\x61ttachments\x18\x02 \x03(\x0c\"\x10\n\x0e\x44\x65\x63ideResponse\"Q\n\x0e\x44\x65\x63lareRequest\x12*\n\tstatement\x18\x01 \x01(\x0b\x32\x17.quorumseal.v1.Envelope\x12\x13\n\x0b\x61ttachments\x18\x02 \x03(\x0c\"\x11\n\x0f\x44\x65\x63lareResponse\"4\n\x10GetRecordRequest\x12\x0f\n\x07product\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\t\":\n\x11GetRecordResponse\x12%\n\x06record\x18\x01 \x01(\x0b\x32\x15.quorumseal.v1.Record\"L\n\x12ListRecordsRequest\x12\x0f\n\x07product\x18\x01 \x01(\t\x12\x11\n\tpage_size\x18\x02 \x01(\r\x12\x12\n\npage_token\x18\x03 \x01(\t\"V\n\x13ListRecordsResponse\x12&\n\x07records\x18\x01 \x03(\x0b\x32\x15.quorumseal.v1.Record\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"&\n\x13GetPublishedRequest\x12\x0f\n\x07request\x18\x01 \x01(\t\"[\n\x14GetPublishedResponse\x12\x13\n\x0b\x62undle_name\x18\x01 \x01(\t\x12\x0e\n\x06\x62undle\x18\x02 \x01(\x0c\x12\x0e\n\x06status\x18\x03 \x01(\x0c\x12\x0e\n\x06places\x18\x04 \x03(\t\"E\n\x0eReadLogRequest\x12\x0e\n\x06origin\x18\x01 \x01(\t\x12\r\n\x05start\x18\x02 \x01(\x04\x12\x14\n\x0cwait_seconds\x18\x03 \x01(\x02\"x\n\x0fReadLogResponse\x12\x0e\n\x06origin\x18\x01 \x01(\t\x12\r\n\x05start\x18\x02 \x01(\x04\x12\x0f\n\x07\x65ntries\x18\x03 \x03(\x0c\x12\x10\n\x08\x66rontier\x18\x04 \x03(\x0c\x12\x12\n\ncheckpoint\x18\x05 \x01(\x0c\x12\x0f\n\x07is_last\x18\x06 \x01(\x08\"\x1d\n\rCosignRequest\x12\x0c\n\x04note\x18\x01 \x01(\x0c\"\x10\n\x0e\x43osignResponse\"\'\n\x14GetAttachmentRequest\x12\x0f\n\x07\x64igests\x18\x01 \x03(\t\">\n\x15GetAttachmentResponse\x12\x13\n\x0b\x61ttachments\x18\x01 \x03(\x0c\x12\x10\n\x08\x64\x65\x66\x65rred\x18\x02 \x03(\t\"\x12\n\x10GetPolicyRequest\"d\n\x11GetPolicyResponse\x12&\n\x05roots\x18\x01 \x03(\x0b\x32\x17.quorumseal.v1.Envelope\x12\'\n\x06policy\x18\x02 \x01(\x0b\x32\x17.quorumseal.v1.Envelope\"&\n\x12PutProposalRequest\x12\x10\n\x08proposal\x18\x01 \x01(\x0c\"\x15\n\x13PutProposalResponse\"\x15\n\x13GetProposalsRequest\"g\n\x14GetProposalsResponse\x12\x11\n\tproposals\x18\x01 \x03(\x0c\x12+\n\nenrolments\x18\x02 \x03(\x0b\x32\x17.quorumseal.v1.Envelope\x12\x0f\n\x07invited\x18\x03 \x03(\t\"\x16\n\x14GetInvitationRequest\"2\n\x15GetInvitationResponse\x12\x19\n\x11needs_signing_key\x18\x01 \x01(\x08\";\n\rEnrollRequest\x12*\n\tenrolment\x18\x01 \x01(\x0b\x32\x17.quorumseal.v1.Envelope\"\x10\n\x0e\x45nrollResponse\"\x08\n\x06Record2\xf7\x08\n\x12\x43oordinatorService\x12\x42\n\x05Start\x12\x1b.quorumseal.v1.StartRequest\x1a\x1c.quorumseal.v1.StartResponse\x12\x45\n\x06\x44\x65\x63ide\x12\x1c.quorumseal.v1.DecideRequest\x1a\x1d.quorumseal.v1.DecideResponse\x12H\n\x07\x44\x65\x63lare\x12\x1d.quorumseal.v1.DeclareRequest\x1a\x1e.quorumseal.v1.DeclareResponse\x12N\n\tGetRecord\x12\x1f.quorumseal.v1.GetRecordRequest\x1a .quorumseal.v1.GetRecordResponse\x12T\n\x0bListRecords\x12!.quorumseal.v1.ListRecordsRequest\x1a\".quorumseal.v1.ListRecordsResponse\x12W\n\x0cGetPublished\x12\".quorumseal.v1.GetPublishedRequest\x1a#.quorumseal.v1.GetPublishedResponse\x12H\n\x07ReadLog\x12\x1d.quorumseal.v1.ReadLogRequest\x1a\x1e.quorumseal.v1.ReadLogResponse\x12\x45\n\x06\x43osign\x12\x1c.quorumseal.v1.CosignRequest\x1a\x1d.quorumseal.v1.CosignResponse\x12Z\n\rGetAttachment\x12#.quorumseal.v1.GetAttachmentRequest\x1a$.quorumseal.v1.GetAttachmentResponse\x12N\n\tGetPolicy\x12\x1f.quorumseal.v1.GetPolicyRequest\x1a .quorumseal.v1.GetPolicyResponse\x12T\n\x0bPutProposal\x12!.quorumseal.v1.PutProposalRequest\x1a\".quorumseal.v1.PutProposalResponse\x12W\n\x0cGetProposals\x12\".quorumseal.v1.GetProposalsRequest\x1a#.quorumseal.v1.GetProposalsResponse\x12Z\n\rGetInvitation\x12#.quorumseal.v1.GetInvitationRequest\x1a$.quorumseal.v1.GetInvitationResponse\x12\x45\n\x06\x45nroll\x12\x1c.quorumseal.v1.EnrollRequest\x1a\x1d.quorumseal.v1.EnrollResponseb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n$quorumseal/wire/v1/coordinator.proto\x12\rquorumseal.v1\"\x8c\x01\n\x07Refusal\x12\x0c\n\x04\x63ode\x18\x01 \x01(\t\x12\x30\n\x05\x66\x61\x63ts\x18\x02 \x03(\x0b\x32!.quorumseal.v1.Refusal.FactsEntry\x1a\x41\n\nFactsEntry\x12\x0b\n\x03key\x18\x01 \x01(\t\x12\"\n\x05value\x18\x02 \x01(\x0b\x32\x13.quorumseal.v1.Fact:\x02\x38\x01\"\x87\x01\n\x04\x46\x61\x63t\x12\x0e\n\x04text\x18\x01 \x01(\tH\x00\x12\x10\n\x06number\x18\x02 \x01(\x03H\x00\x12\x11\n\x07instant\x18\x03 \x01(\tH\x00\x12*\n\x05texts\x18\x04 \x01(\x0b\x32\x19.quorumseal.v1.Fact.TextsH\x00\x1a\x16\n\x05Texts\x12\r\n\x05texts\x18\x01 \x03(\tB\x06\n\x04kind\"{\n\x08\x45nvelope\x12\x0f\n\x07payload\x18\x01 \x01(\x0c\x12\x35\n\nsignatures\x18\x02 \x03(\x0b\x32!.quorumseal.v1.Envelope.Signature\x1a\'\n\tSignature\x12\r\n\x05keyid\x18\x01 \x01(\t\x12\x0b\n\x03sig\x18\x02 \x01(\x0c\"O\n\x0cStartRequest\x12*\n\tstatement\x18\x01 \x01(\x0b\x32\x17.quorumseal.v1.Envelope\x12\x13\n\x0b\x61ttachments\x18\x02 \x03(\x0c\"\x0f\n\rStartResponse\"P\n\rDecideRequest\x12*\n\tstatement\x18\x01 \x01(\x0b\x32\x17.quorumseal.v1.Envelope\x12\x13\n\x0b\x61ttachments\x18\x02 \x03(\x0c\"\x10\n\x0e\x44\x65\x63ideResponse\"Q\n\x0e\x44\x65\x63lareRequest\x12*\n\tstatement\x18\x01 \x01(\x0b\x32\x17.quorumseal.v1.Envelope\x12\x13\n\x0b\x61ttachments\x18\x02 \x03(\x0c\"\x11\n\x0f\x44\x65\x63lareResponse\"4\n\x10GetRecordRequest\x12\x0f\n\x07product\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\t\":\n\x11GetRecordResponse\x12%\n\x06record\x18\x01 \x01(\x0b\x32\x15.quorumseal.v1.Record\"L\n\x12ListRecordsRequest\x12\x0f\n\x07product\x18\x01 \x01(\t\x12\x11\n\tpage_size\x18\x02 \x01(\r\x12\x12\n\npage_token\x18\x03 \x01(\t\"V\n\x13ListRecordsResponse\x12&\n\x07records\x18\x01 \x03(\x0b\x32\x15.quorumseal.v1.Record\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"&\n\x13GetPublishedRequest\x12\x0f\n\x07request\x18\x01 \x01(\t\"[\n\x14GetPublishedResponse\x12\x13\n\x0b\x62undle_name\x18\x01 \x01(\t\x12\x0e\n\x06\x62undle\x18\x02 \x01(\x0c\x12\x0e\n\x06status\x18\x03 \x01(\x0c\x12\x0e\n\x06places\x18\x04 \x03(\t\"E\n\x0eReadLogRequest\x12\x0e\n\x06origin\x18\x01 \x01(\t\x12\r\n\x05start\x18\x02 \x01(\x04\x12\x14\n\x0cwait_seconds\x18\x03 \x01(\x02\"x\n\x0fReadLogResponse\x12\x0e\n\x06origin\x18\x01 \x01(\t\x12\r\n\x05start\x18\x02 \x01(\x04\x12\x0f\n\x07\x65ntries\x18\x03 \x03(\x0c\x12\x10\n\x08\x66rontier\x18\x04 \x03(\x0c\x12\x12\n\ncheckpoint\x18\x05 \x01(\x0c\x12\x0f\n\x07is_last\x18\x06 \x01(\x08\"\x1d\n\rCosignRequest\x12\x0c\n\x04note\x18\x01 \x01(\x0c\"\x10\n\x0e\x43osignResponse\";\n\x14GetAttachmentRequest\x12\x0f\n\x07\x64igests\x18\x01 \x03(\t\x12\x12\n\nwith_large\x18\x02 \x01(\x08\">\n\x15GetAttachmentResponse\x12\x13\n\x0b\x61ttachments\x18\x01 \x03(\x0c\x12\x10\n\x08\x64\x65\x66\x65rred\x18\x02 \x03(\t\"\x12\n\x10GetPolicyRequest\"d\n\x11GetPolicyResponse\x12&\n\x05roots\x18\x01 \x03(\x0b\x32\x17.quorumseal.v1.Envelope\x12\'\n\x06policy\x18\x02 \x01(\x0b\x32\x17.quorumseal.v1.Envelope\"&\n\x12PutProposalRequest\x12\x10\n\x08proposal\x18\x01 \x01(\x0c\"\x15\n\x13PutProposalResponse\"\x15\n\x13GetProposalsRequest\"g\n\x14GetProposalsResponse\x12\x11\n\tproposals\x18\x01 \x03(\x0c\x12+\n\nenrolments\x18\x02 \x03(\x0b\x32\x17.quorumseal.v1.Envelope\x12\x0f\n\x07invited\x18\x03 \x03(\t\"\x16\n\x14GetInvitationRequest\"2\n\x15GetInvitationResponse\x12\x19\n\x11needs_signing_key\x18\x01 \x01(\x08\";\n\rEnrollRequest\x12*\n\tenrolment\x18\x01 \x01(\x0b\x32\x17.quorumseal.v1.Envelope\"\x10\n\x0e\x45nrollResponse\"\x08\n\x06Record2\xf7\x08\n\x12\x43oordinatorService\x12\x42\n\x05Start\x12\x1b.quorumseal.v1.StartRequest\x1a\x1c.quorumseal.v1.StartResponse\x12\x45\n\x06\x44\x65\x63ide\x12\x1c.quorumseal.v1.DecideRequest\x1a\x1d.quorumseal.v1.DecideResponse\x12H\n\x07\x44\x65\x63lare\x12\x1d.quorumseal.v1.DeclareRequest\x1a\x1e.quorumseal.v1.DeclareResponse\x12N\n\tGetRecord\x12\x1f.quorumseal.v1.GetRecordRequest\x1a .quorumseal.v1.GetRecordResponse\x12T\n\x0bListRecords\x12!.quorumseal.v1.ListRecordsRequest\x1a\".quorumseal.v1.ListRecordsResponse\x12W\n\x0cGetPublished\x12\".quorumseal.v1.GetPublishedRequest\x1a#.quorumseal.v1.GetPublishedResponse\x12H\n\x07ReadLog\x12\x1d.quorumseal.v1.ReadLogRequest\x1a\x1e.quorumseal.v1.ReadLogResponse\x12\x45\n\x06\x43osign\x12\x1c.quorumseal.v1.CosignRequest\x1a\x1d.quorumseal.v1.CosignResponse\x12Z\n\rGetAttachment\x12#.quorumseal.v1.GetAttachmentRequest\x1a$.quorumseal.v1.GetAttachmentResponse\x12N\n\tGetPolicy\x12\x1f.quorumseal.v1.GetPolicyRequest\x1a .quorumseal.v1.GetPolicyResponse\x12T\n\x0bPutProposal\x12!.quorumseal.v1.PutProposalRequest\x1a\".quorumseal.v1.PutProposalResponse\x12W\n\x0cGetProposals\x12\".quorumseal.v1.GetProposalsRequest\x1a#.quorumseal.v1.GetProposalsResponse\x12Z\n\rGetInvitation\x12#.quorumseal.v1.GetInvitationRequest\x1a$.quorumseal.v1.GetInvitationResponse\x12\x45\n\x06\x45nroll\x12\x1c.quorumseal.v1.EnrollRequest\x1a\x1d.quorumseal.v1.EnrollResponseb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -79,31 +79,31 @@ if not _descriptor._USE_C_DESCRIPTORS:
   _globals['_COSIGNRESPONSE']._serialized_start=1398
   _globals['_COSIGNRESPONSE']._serialized_end=1414
   _globals['_GETATTACHMENTREQUEST']._serialized_start=1416
-  _globals['_GETATTACHMENTREQUEST']._serialized_end=1455
-  _globals['_GETATTACHMENTRESPONSE']._serialized_start=1457
-  _globals['_GETATTACHMENTRESPONSE']._serialized_end=1519
-  _globals['_GETPOLICYREQUEST']._serialized_start=1521
-  _globals['_GETPOLICYREQUEST']._serialized_end=1539
-  _globals['_GETPOLICYRESPONSE']._serialized_start=1541
-  _globals['_GETPOLICYRESPONSE']._serialized_end=1641
-  _globals['_PUTPROPOSALREQUEST']._serialized_start=1643
-  _globals['_PUTPROPOSALREQUEST']._serialized_end=1681
-  _globals['_PUTPROPOSALRESPONSE']._serialized_start=1683
-  _globals['_PUTPROPOSALRESPONSE']._serialized_end=1704
-  _globals['_GETPROPOSALSREQUEST']._serialized_start=1706
-  _globals['_GETPROPOSALSREQUEST']._serialized_end=1727
-  _globals['_GETPROPOSALSRESPONSE']._serialized_start=1729
-  _globals['_GETPROPOSALSRESPONSE']._serialized_end=1832
-  _globals['_GETINVITATIONREQUEST']._serialized_start=1834
-  _globals['_GETINVITATIONREQUEST']._serialized_end=1856
-  _globals['_GETINVITATIONRESPONSE']._serialized_start=1858
-  _globals['_GETINVITATIONRESPONSE']._serialized_end=1908
-  _globals['_ENROLLREQUEST']._serialized_start=1910
-  _globals['_ENROLLREQUEST']._serialized_end=1969
-  _globals['_ENROLLRESPONSE']._serialized_start=1971
-  _globals['_ENROLLRESPONSE']._serialized_end=1987
-  _globals['_RECORD']._serialized_start=1989
-  _globals['_RECORD']._serialized_end=1997
-  _globals['_COORDINATORSERVICE']._serialized_start=2000
-  _globals['_COORDINATORSERVICE']._serialized_end=3143
+  _globals['_GETATTACHMENTREQUEST']._serialized_end=1475
+  _globals['_GETATTACHMENTRESPONSE']._serialized_start=1477
+  _globals['_GETATTACHMENTRESPONSE']._serialized_end=1539
+  _globals['_GETPOLICYREQUEST']._serialized_start=1541
+  _globals['_GETPOLICYREQUEST']._serialized_end=1559
+  _globals['_GETPOLICYRESPONSE']._serialized_start=1561
+  _globals['_GETPOLICYRESPONSE']._serialized_end=1661
+  _globals['_PUTPROPOSALREQUEST']._serialized_start=1663
+  _globals['_PUTPROPOSALREQUEST']._serialized_end=1701
+  _globals['_PUTPROPOSALRESPONSE']._serialized_start=1703
+  _globals['_PUTPROPOSALRESPONSE']._serialized_end=1724
+  _globals['_GETPROPOSALSREQUEST']._serialized_start=1726
+  _globals['_GETPROPOSALSREQUEST']._serialized_end=1747
+  _globals['_GETPROPOSALSRESPONSE']._serialized_start=1749
+  _globals['_GETPROPOSALSRESPONSE']._serialized_end=1852
+  _globals['_GETINVITATIONREQUEST']._serialized_start=1854
+  _globals['_GETINVITATIONREQUEST']._serialized_end=1876
+  _globals['_GETINVITATIONRESPONSE']._serialized_start=1878
+  _globals['_GETINVITATIONRESPONSE']._serialized_end=1928
+  _globals['_ENROLLREQUEST']._serialized_start=1930
+  _globals['_ENROLLREQUEST']._serialized_end=1989
+  _globals['_ENROLLRESPONSE']._serialized_start=1991
+  _globals['_ENROLLRESPONSE']._serialized_end=2007
+  _globals['_RECORD']._serialized_start=2009
+  _globals['_RECORD']._serialized_end=2017
+  _globals['_COORDINATORSERVICE']._serialized_start=2020
+  _globals['_COORDINATORSERVICE']._serialized_end=3163
 # @@protoc_insertion_point(module_scope)

@@ -534,6 +534,9 @@ class GetAttachmentRequest(_message.Message):
     DESCRIPTOR: _descriptor.Descriptor
 
     DIGESTS_FIELD_NUMBER: _builtins.int
+    WITH_LARGE_FIELD_NUMBER: _builtins.int
+    with_large: _builtins.bool
+    """The answer may exceed 1 MiB, and so has at least one attachment."""
     @_builtins.property
     def digests(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
         """At most 64."""
@@ -542,10 +545,11 @@ class GetAttachmentRequest(_message.Message):
         self,
         *,
         digests: _abc.Iterable[_builtins.str] | None = ...,
+        with_large: _builtins.bool = ...,
     ) -> None: ...
     _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _typing.Literal["digests", b"digests"]  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["digests", b"digests", "with_large", b"with_large"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 
@@ -563,7 +567,7 @@ class GetAttachmentResponse(_message.Message):
 
     @_builtins.property
     def deferred(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
-        """The digests of those that did not fit.  One that is asked for alone always fits."""
+        """The digests of those that did not fit."""
 
     def __init__(
         self,

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Who calls.  Cheap checks come first, since a stranger can send many calls."""
+
+import asyncio
+from collections import Counter
+from collections.abc import Iterable
+from functools import lru_cache
+from ipaddress import IPv6Address, IPv6Network, ip_address
+from typing import Final
+from urllib.parse import unquote
+
+from coordinator.membership.membership import Membership
+from coordinator.membership.roll import Caller
+from coordinator.writer.writer import Writer
+from quorumseal.refusal import Refusal, require
+from quorumseal.wire.call_tokens import CALL_HEADER, CallToken
+
+_OPEN_TO_INVITATIONS: Final = ("GetInvitation", "Enroll")
+MIN_STRANGER_SECONDS: Final = 1.0
+"""How long a stranger waits for a refusal: by then the coordinator knows of a new invitation."""
+MAX_REFUSALS_PER_SECOND: Final = 64
+"""For the strangers of one network; later ones wait longer."""
+
+
+class Callers:
+    """Knows a caller by the key that signed its token."""
+
+    def __init__(self, writer: Writer, membership: Membership) -> None:
+        self._writer, self._membership = writer, membership
+        self._check_signed = lru_cache(maxsize=4096)(CallToken.check_signed)
+
+    def require_serving(self) -> None:
+        self._writer.require_serving()
+
+    def identify(self, method: str, metadata: Iterable[tuple[str, str | bytes]]) -> Caller:
+        """Return a caller who may make this call now."""
+        token = CallToken.read([str(value) for name, value in metadata if name == CALL_HEADER])
+        caller = self._membership.find_caller(token.key)
+        if caller is None:
+            raise Refusal("invitation.unknown" if method == "GetInvitation" else "caller.unknown")
+        self._check_signed(token, caller.key, self._membership.organisation)
+        require(not caller.is_blocked, "key.blocked", name=caller.name)
+
+        clock = self._writer.clock
+        clock.compare_with_caller(token.signed_at)
+        at = clock.now()
+        require(token.holds_at(at), "caller.clock", at=at)
+        require(method in _OPEN_TO_INVITATIONS or not caller.is_invitation, "caller.not_allowed")
+        return caller
+
+    def check_still_known(self, caller: Caller) -> None:
+        """Refuse somebody who was removed or blocked while their call waited."""
+        present = self._membership.find_caller(caller.key.raw)
+        require(present is not None and not present.is_blocked, "caller.unknown")
+
+
+class StrangerQueue:
+    """Delays the refusals of strangers, the longer the more of them come from one network."""
+
+    def __init__(self) -> None:
+        self._waiting = Counter[str]()
+
+    async def wait(self, peer: str) -> None:
+        network = network_of(peer)
+        self._waiting[network] += 1
+        try:
+            await asyncio.sleep(max(MIN_STRANGER_SECONDS, self._waiting[network] / MAX_REFUSALS_PER_SECOND))
+        finally:
+            self._waiting[network] -= 1
+            if not self._waiting[network]:
+                del self._waiting[network]
+
+
+def network_of(peer: str) -> str:
+    """Return the caller's IPv4 address, or its IPv6 network: one customer has a /64."""
+    host = unquote(peer.partition(":")[2]).rpartition(":")[0].strip("[]").partition("%")[0]
+    try:
+        address = ip_address(host)
+    except ValueError:
+        return peer
+    if isinstance(address, IPv6Address):
+        return str(address.ipv4_mapped or IPv6Network((address, 64), strict=False))
+    return str(address)

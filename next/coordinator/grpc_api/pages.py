@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Pages of the log for agents.  One that waits for news costs a future, and no thread."""
+
+import asyncio
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from coordinator.grpc_api.turns import Turn
+from coordinator.writer.writer import Writer
+from quorumseal.refusal import require
+from quorumseal.wire.link import LogPage
+
+_WATCH_SECONDS: Final = 0.5
+
+
+class Pages:
+    """Used in the server's event loop."""
+
+    def __init__(self, writer: Writer) -> None:
+        self._writer = writer
+        self._waiting: set[asyncio.Future[None]] = set()
+        self._is_closed = False
+
+    def start(self) -> None:
+        loop = asyncio.get_running_loop()
+
+        def on_head(_: object) -> None:
+            with suppress(RuntimeError):  # the loop has ended
+                loop.call_soon_threadsafe(self._wake)
+
+        self._writer.watch(on_head)
+        self._watch_serving()
+
+    def close(self) -> None:
+        self._is_closed = True
+        self._wake()
+
+    async def read(self, turn: Turn, origin: str | None, start: int, wait_seconds: float) -> LogPage:
+        reader = self._writer.reader
+        page = reader.find_page(origin, start)
+        # A caller who is ahead, or in another log, learns that at once.
+        has_all = page is not None and (page.origin, page.start) == (origin or "", start) and not page.entries
+        if has_all and wait_seconds and not self._is_closed:
+            await turn.pause(partial(self._wait, wait_seconds))
+            require(not self._is_closed, "coordinator.closing")
+            self._writer.require_serving()
+            page = reader.find_page(origin, start)
+        return page or await turn.in_thread(partial(reader.read_page, origin, start))
+
+    async def _wait(self, seconds: float) -> None:
+        news = asyncio.get_running_loop().create_future()
+        self._waiting.add(news)
+        try:
+            await asyncio.wait([news], timeout=seconds)
+        finally:
+            self._waiting.discard(news)
+
+    def _wake(self) -> None:
+        waiting, self._waiting = self._waiting, set()
+        for news in waiting:
+            news.set_result(None)
+
+    def _watch_serving(self) -> None:
+        """Send those who wait to the next address once this coordinator stands by."""
+        if not self._writer.is_serving:
+            self._wake()
+        asyncio.get_running_loop().call_later(_WATCH_SECONDS, self._watch_serving)

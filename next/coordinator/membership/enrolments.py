@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An enrolment brings keys on the word of an invitation, which it uses up, or of a signer's listed key."""
+
+from datetime import datetime, timedelta
+from typing import Final
+
+from coordinator.membership.papers import INVITATION_LIFETIME, Voucher, put, remove
+from coordinator.membership.roll import Roll, keys_of
+from coordinator.storage.storage import Transaction
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules.notes import Block
+from quorumseal.rules.proposals import Enrolment
+from quorumseal.value import replace
+
+MAX_ENROLMENT_BYTES: Final = 8 << 10
+_FORGOTTEN_AFTER: Final = timedelta(days=30)
+"""From its expiry: so long an invitation that is over says why."""
+
+
+def check_usable(invitation: Voucher, roll: Roll, *, at: datetime) -> None:
+    name = invitation.name
+    require(not invitation.is_withdrawn, "invitation.withdrawn", name=name)
+    require(invitation.envelope is None, "invitation.used", name=name)
+    require(invitation.key.id in roll.standing, "invitation.withdrawn", name=name)
+    require(invitation.expires is None or at < invitation.expires, "invitation.expired", name=name)
+
+
+def enrol(
+    transaction: Transaction, roll: Roll, envelope: Envelope, enrolment: Enrolment, *, at: datetime
+) -> None:
+    """Keep an enrolment that all its keys have signed.  The same keys again are harmless."""
+    voucher = roll.papers.vouchers.get(enrolment.voucher.id)
+    if voucher is None or not voucher.is_invitation:
+        voucher = _own_key_as_voucher(enrolment, roll)
+    elif not voucher.is_withdrawn and keys_of(voucher.enrolment) == keys_of(enrolment):
+        return
+    else:
+        check_usable(voucher, roll, at=at)
+    require((enrolment.name, enrolment.voucher) == (voucher.name, voucher.key), "enrolment.voucher")
+    require((enrolment.key is None) == voucher.is_for_auditor, "enrolment.keys")
+    _check_free(enrolment, roll)
+    put(transaction, voucher.key.id, replace(voucher, envelope=envelope, had=roll.listed.get(voucher.name)))
+
+
+def sponsor(transaction: Transaction, roll: Roll, block: Block, *, at: datetime) -> None:
+    """Keep the invitation of a colleague's block, if its keys are blocked now; it replaces their last."""
+    key = block.invitation
+    if key is None or block.signer == block.owner or not block.keys or not block.keys <= roll.blocked:
+        return
+    if key.id in _owners_of_keys(roll, but=None):
+        return
+    for name, earlier in roll.papers.vouchers.items():
+        if (earlier.name, earlier.sponsor) == (block.owner, block.signer):
+            remove(transaction, Voucher, name)
+    expires, had = at + INVITATION_LIFETIME, roll.listed.get(block.owner)
+    put(
+        transaction,
+        key.id,
+        Voucher(name=block.owner, key=key, expires=expires, sponsor=block.signer, had=had),
+    )
+
+
+def tend_vouchers(transaction: Transaction, roll: Roll, *, at: datetime) -> None:
+    """Write down what has ended, so that no later policy brings it back; and forget the old."""
+    for name, voucher in roll.papers.vouchers.items():
+        if name in roll.standing and voucher.envelope is not None:
+            continue
+        if voucher.expires is None or voucher.expires + _FORGOTTEN_AFTER < at:
+            remove(transaction, Voucher, name)
+        elif name not in roll.standing and not voucher.is_over:
+            put(transaction, name, replace(voucher, is_over=True))
+
+
+def _own_key_as_voucher(enrolment: Enrolment, roll: Roll) -> Voucher:
+    """Refuse an agent key, which approves nothing, and a passkey, whose page could show something else."""
+    key, state = enrolment.voucher, roll.state
+    signers = () if state is None else (*state.policy.signers, *state.root.signers)
+    if key.is_passkey or not any(each.name == enrolment.name and key in each.keys for each in signers):
+        raise Refusal("enrolment.voucher")
+    require(key.id not in roll.blocked, "key.blocked", name=enrolment.name)
+    return Voucher(name=enrolment.name, key=key)
+
+
+def _check_free(enrolment: Enrolment, roll: Roll) -> None:
+    """Refuse a key that is another's, or serves another purpose.  One may keep one's own."""
+    owners = _owners_of_keys(roll, but=enrolment.voucher.id)
+    for key, purpose in ((enrolment.key, "signs"), (enrolment.agent_key, "calls")):
+        if key is not None:
+            require(key.id not in roll.blocked, "key.blocked", name=enrolment.name)
+            require(owners.get(key.id) in (None, (enrolment.name, purpose)), "key.taken")
+
+
+def _owners_of_keys(roll: Roll, *, but: str | None) -> dict[str, tuple[str, str]]:
+    """Return name and purpose of each key that is in use, apart from those of one voucher's enrolment."""
+    owners = {name: ("", "invites") for name, each in roll.papers.vouchers.items() if each.is_invitation}
+    for each in roll.enrolments:
+        if each.voucher.id != but:
+            owners[each.agent_key.id] = (each.name, "calls")
+            owners |= {} if each.key is None else {each.key.id: (each.name, "signs")}
+    if (state := roll.state) is not None:
+        owners |= {key.id: ("", "serves") for key in (*state.policy.keys, *state.policy.revoked_keys)}
+        owners |= {each.key.id: (each.name, "calls") for each in state.terms.agents}
+        for signer in (*state.root.signers, *state.policy.signers):
+            owners |= {key.id: (signer.name, "signs") for key in signer.keys}
+    return owners

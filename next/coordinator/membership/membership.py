@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Membership in a running coordinator: it knows the callers from memory, and follows the papers."""
+
+import threading
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Final
+
+from coordinator.membership.enrolments import MAX_ENROLMENT_BYTES, enrol, tend_vouchers
+from coordinator.membership.papers import Papers, find_version, load_papers
+from coordinator.membership.proposals import (
+    adopt_first_due,
+    complete_proposals,
+    take_proposal,
+    tend_proposals,
+)
+from coordinator.membership.roll import Caller, Roll
+from coordinator.process.threads import Worker
+from coordinator.writer.writer import Batch, Writer
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules.proposals import Proposal, open_enrolment
+from quorumseal.value import Value
+
+_POLL_SECONDS: Final = 0.4
+"""Shorter than a stranger's wait, so that a new invitation works at once."""
+
+
+class _Known(Value):
+    """A roll, with what is asked of it too often to find out each time."""
+
+    roll: Roll
+    callers: Mapping[bytes, Caller]
+
+
+class Membership:
+    """Any thread may ask.  The methods that take a batch are work for the writer."""
+
+    def __init__(self, writer: Writer) -> None:
+        self._writer, self.organisation = writer, writer.storage.organisation
+        self._papers = Papers(version=None, founding=None, vouchers={}, proposals={})
+        self._known: _Known | None = None
+        self._refreshing = threading.Lock()
+        self._tended: object = None
+        self._has_complete_proposal = False
+        self._worker = Worker("membership", self._follow)
+
+    def start(self) -> None:
+        self.refresh()
+        self._writer.after_each_batch(self._adopt_after_waiting)
+        self._worker.start()
+
+    def close(self) -> None:
+        self._worker.close()
+
+    @property
+    def is_alive(self) -> bool:
+        return self._worker.is_alive
+
+    @property
+    def roll(self) -> Roll:
+        """By the papers as they were last read, and by the policy and blocks of this instant."""
+        return self._know().roll
+
+    def find_caller(self, bare_key: bytes) -> Caller | None:
+        return self._know().callers.get(bare_key)
+
+    def refresh(self) -> None:
+        """Read the papers again, if any has changed."""
+        with self._refreshing, self._writer.storage.reading() as transaction:
+            if find_version(transaction) != self._papers.version:
+                self._papers = load_papers(transaction)
+
+    def enrol(self, envelope: Envelope, batch: Batch) -> None:
+        require(len(envelope.payload) <= MAX_ENROLMENT_BYTES, "limit.size")
+        enrolment = open_enrolment(envelope)
+        require(enrolment.organisation == self.organisation, "enrolment.voucher")
+        enrol(batch.transaction, roll_of(batch), envelope, enrolment, at=batch.step.at)
+        tend(batch)
+
+    def take_proposal(self, sent: Proposal, caller: Caller, batch: Batch) -> None:
+        keys, at = self._writer.keys, batch.step.at
+        take_proposal(batch.transaction, roll_of(batch), sent, keys, account=caller.account, at=at)
+
+    def adopt(self, batch: Batch) -> None:
+        """Adopt a proposal that is complete and due, if there is one."""
+        before = batch.step.state
+        adopt_first_due(batch.step, roll_of(batch), self._writer.keys)
+        if batch.step.state is not before:
+            tend(batch)
+
+    def _adopt_after_waiting(self, batch: Batch) -> None:
+        state = batch.step.state
+        if self._has_complete_proposal and (state is None or not state.open):
+            self.adopt(batch)
+
+    def _follow(self) -> float:
+        """Tend the papers when they, the policy or the blocks have changed, and once a minute."""
+        self.refresh()
+        roll = self.roll
+        moment = roll, self._writer.clock.now().minute, self._writer.clock.has_agreed
+        if moment != self._tended and self._writer.is_serving:
+            self._has_complete_proposal = bool(complete_proposals(roll))
+            with suppress(Refusal):  # the writer logs why it writes nothing
+                self._writer.run(tend).result()
+                if self._has_complete_proposal:
+                    self._writer.run(self.adopt).result()
+                self._tended = moment
+        return _POLL_SECONDS
+
+    def _know(self) -> _Known:
+        known, papers, head = self._known, self._papers, self._writer.head
+        state = None if head is None else head.state
+        if known is None or not known.roll.is_of(papers, state):
+            roll = Roll(papers, state)
+            self._known = known = _Known(roll=roll, callers=roll.callers())
+        return known
+
+
+def roll_of(batch: Batch) -> Roll:
+    return Roll(load_papers(batch.transaction), batch.step.state)
+
+
+def tend(batch: Batch) -> None:
+    roll = roll_of(batch)
+    tend_vouchers(batch.transaction, roll, at=batch.step.at)
+    tend_proposals(batch.transaction, roll, at=batch.step.at)

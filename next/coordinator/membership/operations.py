@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the operator's commands do.  A server that runs on the same database notices it within a second."""
+
+import secrets
+from datetime import datetime
+
+from coordinator.membership.papers import (
+    INVITATION_LIFETIME,
+    Founding,
+    KeptProposal,
+    Voucher,
+    load_papers,
+    put,
+    remove,
+)
+from coordinator.membership.roll import Roll
+from coordinator.storage.storage import Transaction
+from quorumseal.kernel.signers import Key
+from quorumseal.proofs.strict_json.values import check_name, cut_to_milliseconds
+from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.state import LogState
+from quorumseal.value import replace
+from quorumseal.wire.invitations import CODE_BYTES, Invitation, read_addresses
+from quorumseal.wire.link import Pending
+
+
+def store_founding(transaction: Transaction, policy_file: str, *, origin: str, log_key: Key) -> None:
+    """Keep what the founding is drafted from, once all founders have enrolled."""
+    put(transaction, "", Founding(policy_file=policy_file, origin=origin, log_key=log_key))
+
+
+def invite(
+    transaction: Transaction,
+    name: str,
+    *,
+    organisation: str,
+    address: str,
+    fingerprint: bytes,
+    auditor: bool = False,
+    at: datetime,
+) -> Invitation:
+    """Withdraw this name's invitations, and return a new one.  Its code is stored nowhere."""
+    invitation = Invitation(
+        name=check_name(name),
+        organisation=organisation,
+        address=",".join(read_addresses(address)),
+        code=secrets.token_bytes(CODE_BYTES),
+        fingerprint=fingerprint,
+    )
+    withdraw(transaction, name)
+    key, expires = Key.of(invitation.key.public), cut_to_milliseconds(at) + INVITATION_LIFETIME
+    put(transaction, key.id, Voucher(name=name, key=key, expires=expires, is_for_auditor=auditor))
+    return invitation
+
+
+def withdraw(transaction: Transaction, name: str) -> bool:
+    """End a name's invitations, and its enrolments that no policy lists.  Say if there were any."""
+    vouchers = load_papers(transaction).vouchers.values()
+    ending = [each for each in vouchers if each.name == name and not (each.is_over or each.is_withdrawn)]
+    for each in ending:
+        put(transaction, each.key.id, replace(each, is_withdrawn=True))
+    return bool(ending)
+
+
+def put_drafted(transaction: Transaction, proposal: Proposal, *, at: datetime) -> None:
+    """Keep a proposal that nobody has signed yet, in place of the coordinator's earlier one."""
+    for name, kept in load_papers(transaction).proposals.items():
+        if kept.account is None:
+            remove(transaction, KeptProposal, name)
+    put(transaction, proposal.policy.digest, KeptProposal(proposal=proposal, at=cut_to_milliseconds(at)))
+
+
+def read_pending(transaction: Transaction, state: LogState | None, *, at: datetime) -> Pending:
+    return Roll(load_papers(transaction), state).pending(at=at)

@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the database keeps about membership.  None of it is believed by an agent."""
+
+import secrets
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from functools import lru_cache
+from typing import ClassVar, Final, TypeVar
+
+from coordinator.storage.storage import Transaction
+from quorumseal.kernel.documents import read_payload
+from quorumseal.kernel.signers import MAX_SIGNERS, Key
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.objects import Digest, JsonObject, Name, Origin
+from quorumseal.rules.proposals import Enrolment, Proposal
+from quorumseal.value import Value
+from quorumseal.wire.messages import read_object
+
+INVITATION_LIFETIME: Final = timedelta(days=7)
+_VERSION: Final = ("membership", "version")
+
+
+class Paper(JsonObject):
+    """A small document of one kind, under a name."""
+
+    KIND: ClassVar[str]
+
+
+class Founding(Paper):
+    """From what the first proposal is drafted.  There is one, without a name."""
+
+    KIND = "founding"
+
+    policy_file: str
+    origin: Origin
+    log_key: Key
+
+
+class Voucher(Paper):
+    """A key that vouches for one enrolment: an invitation's, or a signer's own.  Its id is its name."""
+
+    KIND = "voucher"
+
+    name: Name
+    key: Key
+    expires: datetime | None = None
+    """Only an invitation does."""
+    is_for_auditor: bool = False
+    sponsor: Name | None = None
+    """The colleague whose block has brought this invitation."""
+    envelope: Envelope | None = None
+    had: frozenset[Digest] | None = None
+    """The keys that the policy listed for this name when it was sponsored or used; None for a newcomer."""
+    is_withdrawn: bool = False
+    is_over: bool = False
+
+    @property
+    def is_invitation(self) -> bool:
+        return self.expires is not None
+
+    @property
+    def enrolment(self) -> Enrolment | None:
+        return None if self.envelope is None else _read_enrolment(self.envelope.payload)
+
+
+class KeptProposal(Paper):
+    """A proposal, by the digest of its policy."""
+
+    KIND = "proposal"
+
+    proposal: Proposal
+    at: datetime
+    account: str | None = None
+    """Whose room it takes; None if the coordinator has drafted it."""
+    drafted_from: Digest | None = None
+    """Of a founding: it is drafted anew when the policy file or an enrolment changes."""
+
+
+class Papers(Value):
+    """All of them at one moment."""
+
+    version: bytes | None
+    founding: Founding | None
+    vouchers: Mapping[str, Voucher]
+    proposals: Mapping[str, KeptProposal]
+
+
+_Paper = TypeVar("_Paper", bound=Paper)
+
+
+def load_papers(transaction: Transaction) -> Papers:
+    return Papers(
+        version=find_version(transaction),
+        founding=_load(transaction, Founding).get(""),
+        vouchers=_load(transaction, Voucher),
+        proposals=_load(transaction, KeptProposal),
+    )
+
+
+def find_version(transaction: Transaction) -> bytes | None:
+    """Return what changes with every paper, whichever process writes it."""
+    return transaction.find_paper(*_VERSION)
+
+
+def put(transaction: Transaction, name: str, paper: Paper) -> None:
+    transaction.put_paper(*_VERSION, secrets.token_bytes(16))
+    transaction.put_paper(paper.KIND, name, canonical_json(paper.to_json()))
+
+
+def remove(transaction: Transaction, kind: type[Paper], name: str) -> None:
+    transaction.put_paper(*_VERSION, secrets.token_bytes(16))
+    transaction.put_paper(kind.KIND, name, None)
+
+
+def _load(transaction: Transaction, kind: type[_Paper]) -> dict[str, _Paper]:
+    return {name: read_object(data, kind) for name, data in transaction.papers(kind.KIND).items()}
+
+
+@lru_cache(maxsize=MAX_SIGNERS)
+def _read_enrolment(payload: bytes) -> Enrolment:
+    return read_payload(payload, Enrolment)

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Proposals collect the root's signatures here, until they are adopted or can no longer be."""
+
+import logging
+from contextlib import suppress
+from datetime import datetime, timedelta
+from typing import Final
+
+from coordinator.membership.papers import KeptProposal, put, remove
+from coordinator.membership.roll import Roll
+from coordinator.process.running_log import log_fields
+from coordinator.storage.storage import Transaction
+from coordinator.writer.log_keys import LogKeys
+from quorumseal.governance.founding import draft_founding, read_founders
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules.proposals import Proposal, awaited_signers, check_follows, merge_proposals
+from quorumseal.rules.step import Step
+from quorumseal.value import replace
+
+MAX_PROPOSALS_PER_CALLER: Final = 3
+"""One more takes the place of their own oldest, and never of another's."""
+MAX_NEW_PROPOSAL_BYTES: Final = 1 << 20
+PROPOSAL_LIFETIME: Final = timedelta(days=30)
+_log = logging.getLogger(__name__)
+
+
+def take_proposal(
+    transaction: Transaction, roll: Roll, sent: Proposal, keys: LogKeys, *, account: str, at: datetime
+) -> None:
+    """Add valid signatures to a proposal that is kept, or keep a new one that a root member has signed."""
+    state, name = roll.state, digest_of(sent.policy_payload)
+    if state is not None and name in state.policy.lineage:
+        return  # the answer to its last signature was lost
+    kept = roll.papers.proposals.get(name)
+    if kept is not None:
+        merged = merge_proposals(kept.proposal, sent, state)
+        put(transaction, name, replace(kept, proposal=merged))
+        return
+
+    if state is None:  # only the coordinator drafts a founding
+        raise Refusal("proposal.stale")
+    require(len(canonical_json(sent.to_json())) <= MAX_NEW_PROPOSAL_BYTES, "limit.size")
+    require(_has_root_signature(sent, roll), "proposal.unsigned")
+    check_follows(sent, state)
+    require(sent.policy.log.key == state.policy.log.key or _holds_key(keys, sent), "proposal.log_key")
+    own = sorted((each.at, old) for old, each in roll.papers.proposals.items() if each.account == account)
+    for _, oldest in own[::-1][MAX_PROPOSALS_PER_CALLER - 1 :]:
+        remove(transaction, KeptProposal, oldest)
+    put(transaction, name, KeptProposal(proposal=merge_proposals(None, sent, state), at=at, account=account))
+
+
+def complete_proposals(roll: Roll) -> list[Proposal]:
+    """Return those that lack no signature: a new log first, for nothing else may be written before it."""
+    complete = []
+    for kept in sorted(roll.papers.proposals.values(), key=lambda each: each.at):
+        with suppress(Refusal):
+            if not awaited_signers(kept.proposal, roll.state):
+                complete.append(kept.proposal)
+    origin = None if roll.state is None else roll.state.policy.log.origin
+    return sorted(complete, key=lambda each: each.policy.log.origin == origin)
+
+
+def adopt_first_due(step: Step, roll: Roll, keys: LogKeys) -> None:
+    for proposal in complete_proposals(roll):
+        with suppress(Refusal):  # it must wait, or is stale
+            keys.key_for(proposal.policy.log)
+            step.adopt(proposal)
+            return
+
+
+def tend_proposals(transaction: Transaction, roll: Roll, *, at: datetime) -> None:
+    """Remove what is stale, and draft the founding once all founders have enrolled."""
+    if roll.state is None:
+        _tend_founding(transaction, roll, at=at)
+        return
+    for name, kept in roll.papers.proposals.items():
+        try:
+            check_follows(kept.proposal, roll.state)
+            if kept.account is not None:
+                require(at < kept.at + PROPOSAL_LIFETIME, "proposal.stale")
+                require(_has_root_signature(kept.proposal, roll), "proposal.unsigned")
+        except Refusal:
+            remove(transaction, KeptProposal, name)
+
+
+def _tend_founding(transaction: Transaction, roll: Roll, *, at: datetime) -> None:
+    founding = roll.papers.founding
+    if founding is None:
+        return
+    _, founders = read_founders(founding.policy_file)
+    enrolled = {each.name: each for each in roll.enrolments if each.key is not None}
+    enrolments = [enrolled[name] for name in founders if name in enrolled]
+    source = digest_of(canonical_json([founding.to_json(), *(each.digest for each in enrolments)]))
+    for name, kept in roll.papers.proposals.items():
+        if kept.drafted_from == source and at < kept.at + PROPOSAL_LIFETIME:
+            return
+        remove(transaction, KeptProposal, name)
+    if len(enrolments) < len(founders):
+        return
+    try:
+        draft = draft_founding(
+            founding.policy_file, enrolments, origin=founding.origin, log_key=founding.log_key, at=at
+        )
+    except Refusal as refusal:
+        _log.error("the founding cannot be drafted: %s", refusal, extra=log_fields(reason=refusal))
+    else:
+        put(transaction, draft.policy.digest, KeptProposal(proposal=draft, at=at, drafted_from=source))
+
+
+def _has_root_signature(proposal: Proposal, roll: Roll) -> bool:
+    """Whether a member of the present root has signed either part, with a key that is not blocked."""
+    parts = (
+        (proposal.policy_payload, proposal.policy_signatures),
+        (proposal.root_payload or b"", proposal.root_signatures),
+    )
+    return roll.state is not None and any(
+        not (signer.machine or key.is_passkey or key.id in roll.blocked)
+        for payload, signatures in parts
+        for signer, key in roll.state.root.signers_of(Envelope(payload=payload, signatures=signatures))
+    )
+
+
+def _holds_key(keys: LogKeys, proposal: Proposal) -> bool:
+    with suppress(Refusal):
+        keys.key_for(proposal.policy.log)
+        return True
+    return False

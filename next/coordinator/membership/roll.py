@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Who may call, and which enrolments wait for a policy.  That follows from the papers and the policy."""
+
+from collections import defaultdict
+from collections.abc import Iterator
+from datetime import datetime
+
+from coordinator.membership.papers import Papers, Voucher
+from quorumseal.kernel.signers import Key, load_key
+from quorumseal.proofs.signatures.keys import PublicKey, Scheme
+from quorumseal.rules.proposals import Enrolment
+from quorumseal.rules.state import LogState
+from quorumseal.value import Value
+from quorumseal.wire.link import Pending
+
+
+class Caller(Value):
+    """The owner of a key that opens the door."""
+
+    name: str
+    key: PublicKey
+    account: str
+    """What it uses counts here.  Nobody can open further accounts at will, or spend from another's."""
+    is_invitation: bool = False
+    is_blocked: bool = False
+    witness: str | None = None
+    """The name under which this key cosigns."""
+
+
+class Roll:
+    """The members at one moment."""
+
+    def __init__(self, papers: Papers, state: LogState | None) -> None:
+        self.papers, self.state = papers, state
+        self.blocked = frozenset[str]() if state is None else state.blocked
+        listed = defaultdict[str, set[str]](set)
+        if state is not None:
+            for signer in (*state.root.signers, *state.policy.signers):
+                listed[signer.name].update(key.id for key in signer.keys)
+            for agent in state.terms.agents:
+                listed[agent.name].add(agent.key.id)
+        self.listed = {name: frozenset(keys) for name, keys in listed.items()}
+        """The ids of each name's signing keys and agent keys."""
+        self.standing = {name: each for name, each in papers.vouchers.items() if not self._has_ended(each)}
+        self.enrolments = tuple(found for each in self.standing.values() if (found := each.enrolment))
+
+    def is_of(self, papers: Papers, state: LogState | None) -> bool:
+        """Whether these would make the same roll."""
+        if state is None or self.state is None:
+            return papers is self.papers and state is self.state
+        is_same_policy = state.policy.digest == self.state.policy.digest
+        return papers is self.papers and is_same_policy and state.blocked == self.blocked
+
+    def callers(self) -> dict[bytes, Caller]:
+        """Return them by their bare keys."""
+        found = {}
+        witnesses = {each.key: each.name for each in self.state.policy.log.witnesses} if self.state else {}
+        for name, listed, account, is_invitation in self._door_keys():
+            key = load_key(listed)
+            if key is not None and key.scheme is Scheme.ED25519:
+                found[key.raw] = Caller(
+                    name=name,
+                    key=key,
+                    account=account,
+                    is_invitation=is_invitation,
+                    is_blocked=listed.id in self.blocked,
+                    witness=witnesses.get(listed),
+                )
+        return found
+
+    def pending(self, *, at: datetime) -> Pending:
+        vouchers = self.standing.values()
+        invited = {each.name for each in vouchers if not each.envelope and each.expires and at < each.expires}
+        kept = sorted(self.papers.proposals.values(), key=lambda each: each.at)
+        return Pending(
+            proposals=tuple(each.proposal for each in kept),
+            enrolments=tuple(each.envelope for each in vouchers if each.envelope is not None),
+            invited=tuple(sorted(invited)),
+        )
+
+    def _door_keys(self) -> Iterator[tuple[str, Key, str, bool]]:
+        # An invitation that is over still gets in, to be told why it enrols nobody.
+        for each in self.papers.vouchers.values():
+            if each.is_invitation:
+                yield each.name, each.key, f"invitation of {each.name} by {each.sponsor}", True
+        # What a signer's own key vouches for waits for the root: a thief would keep a door open by it.
+        for each in self.standing.values():
+            if each.is_invitation and each.enrolment is not None:
+                yield each.name, each.enrolment.agent_key, f"{each.name} by {each.sponsor}", False
+        for agent in () if self.state is None else self.state.terms.agents:
+            yield agent.name, agent.key, agent.key.id, False
+
+    def _has_ended(self, voucher: Voucher) -> bool:
+        """Whether it is withdrawn, or a policy has settled it, or it rests on a key that counts no more."""
+        if voucher.is_over or voucher.is_withdrawn:
+            return True
+        if voucher.sponsor is not None and self.listed.get(voucher.sponsor, frozenset()) <= self.blocked:
+            return True
+        if voucher.sponsor is None and voucher.enrolment is None:
+            return False
+        had, has = voucher.had or frozenset(), self.listed.get(voucher.name)
+        if has is None:
+            return voucher.had is not None
+        rests_on = {voucher.key.id, *(key.id for key in keys_of(voucher.enrolment))}
+        return not has <= had or not rests_on.isdisjoint(self.blocked | (had - has))
+
+
+def keys_of(enrolment: Enrolment | None) -> tuple[Key, ...]:
+    """Return the keys that an enrolment brings."""
+    return () if enrolment is None else tuple(filter(None, (enrolment.key, enrolment.agent_key)))
