@@ -16,13 +16,14 @@ from coordinator.storage.transaction import Transaction
 from coordinator.writer.writer import Writer
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.refusal import Refusal, require
+from quorumseal.refusal import Refusal
 from quorumseal.rules.cases import load_case
 from quorumseal.rules.publication import bundle_name, witnessed_since
 from quorumseal.wire.link import Published
 
 MAX_DELIVERY_WAIT_SECONDS: Final = 2.0
 _BOOKMARK_NAME: Final = ".quorumseal-delivered"
+_ENTRIES_PER_READ: Final = 500
 _IDLE_SECONDS: Final = 10.0
 _REST_FACTOR: Final = 4
 """Python runs one thread at a time: a place takes a fifth of it at most, however long the status is."""
@@ -52,12 +53,11 @@ class Publisher:
         """Return the bundle of a witnessed ceremony with the status file; for None, the status file alone."""
         head, status = self._statuses.find_status()
         if head is None or status is None:
-            raise Refusal("status.missing" if request is None else "bundle.missing")
+            raise Refusal("status.missing")
         name, bundle = "", b""
         if request is not None:
             with self._writer.storage.reading(head.state.size) as transaction:
                 case = load_case(transaction, request)
-                require(case.is_witnessed, "bundle.missing")
                 name, bundle = bundle_name(case), write_bundle(case, transaction)
         end = time.monotonic() + MAX_DELIVERY_WAIT_SECONDS
         places = (each.find_place(head, name, bundle, until=end) for each in self._deliveries)
@@ -116,24 +116,29 @@ class Delivery:
         # The status first: beside an older one, verifiers would refuse a new bundle.
         if status is not None and not self._folder.has(STATUS_NAME, status):
             self._folder.replace(STATUS_NAME, status)
-        with self._writer.storage.reading(head.state.size) as transaction:
-            cases = witnessed_since(transaction, self._read_bookmark(transaction))
-            for case in cases:
-                self._folder.add(bundle_name(case), write_bundle(case, transaction))
-            if cases:
-                self._folder.replace(_BOOKMARK_NAME, _bookmark_at(transaction, head.state.size))
-        return head.state.size
+        position = self._read_bookmark(head.state.size)
+        while position < head.state.size and not self.worker.is_stopping:
+            end = min(head.state.size, position + _ENTRIES_PER_READ)
+            with self._writer.storage.reading(end) as transaction:
+                cases = witnessed_since(transaction, position)
+                bundles = [(bundle_name(case), write_bundle(case, transaction)) for case in cases]
+                bookmark = _bookmark_at(transaction, end)
+            for name, bundle in bundles:
+                self._folder.add(name, bundle)
+            if bundles or end < head.state.size:
+                self._folder.replace(_BOOKMARK_NAME, bookmark)
+            position = end
+        return position
 
-    def _read_bookmark(self, transaction: Transaction) -> int:
+    def _read_bookmark(self, size: int) -> int:
         """It names the entry before it, so one of another history counts for nothing."""
         found = self._folder.find(_BOOKMARK_NAME, 200) or b""
         number = found.partition(b" ")[0]
         position = int(number) if number.isdigit() else 0
-        return (
-            position
-            if 0 < position <= transaction.size and found == _bookmark_at(transaction, position)
-            else 0
-        )
+        if not 0 < position <= size:
+            return 0
+        with self._writer.storage.reading(size) as transaction:
+            return position if found == _bookmark_at(transaction, position) else 0
 
 
 def _bookmark_at(transaction: Transaction, position: int) -> bytes:

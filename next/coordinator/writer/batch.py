@@ -11,7 +11,7 @@ from coordinator.storage.location import remember_location
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.log_keys import LogKeys
 from quorumseal.proofs.log.note import sign_checkpoint
-from quorumseal.refusal import Refusal, require
+from quorumseal.refusal import Refusal
 from quorumseal.rules.state import LogState
 from quorumseal.rules.step import Step
 from quorumseal.value import Value
@@ -74,11 +74,8 @@ class OpenBatch:
     def _take(self, state: LogState) -> None:
         before, origin = self.state, state.policy.log.origin
         begins_log = before is None or before.first != state.first
-        if before is not None and begins_log:
-            if state.first != before.size:
-                raise ValueError("work that begins a log writes nothing into the one before")
-            # Readers find their place by the origin.
-            require(self._head is None or self._head.find_log(origin) is None, "log.policy")
+        if before is not None and begins_log and state.first != before.size:
+            raise ValueError("work that begins a log writes nothing into the one before")
         self._check_may_append(before is not None and begins_log)
         self._keys.key_for(state.policy.log)
         self.state = self._ends[origin] = state

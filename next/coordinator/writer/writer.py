@@ -33,7 +33,6 @@ from coordinator.writer.log_keys import LogKeys
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.refusal import Refusal
-from quorumseal.rules.step import next_change
 
 MAX_WORKS_PER_BATCH: Final = 256
 MAX_BATCH_SECONDS: Final = 0.5
@@ -269,8 +268,7 @@ class Writer:
         # A wrong clock must not even refuse: an agent would give up a statement that it calls late.
         if refusal := self.clock.find_refusal(newest):
             return [refusal] * len(works), batch
-        if batch.state is not None and next_change(batch.state) <= at:
-            batch.run(lambda each: each.step.settle())
+        batch.run(lambda each: each.step.settle())
         outcomes, end = list[object](), time.monotonic() + MAX_BATCH_SECONDS
         for work in works:
             outcomes.append(batch.run(work))
