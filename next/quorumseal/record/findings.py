@@ -56,6 +56,11 @@ def arrange_findings(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     return (*kept, Finding(code="more-findings", mark=mark, says=f"{len(left):,} more findings have no room"))
 
 
+def as_others_read_it(finding: Finding) -> Finding:
+    """What one machine has proved is, to everybody else, its owner's word."""
+    return replace(finding, mark=Mark.CLAIM) if finding.mark is Mark.PROVED else finding
+
+
 def write_findings(findings: Sequence[Finding]) -> bytes:
     """Return the content of the attachment."""
     return write_file(Findings(findings=arrange_findings(findings)))

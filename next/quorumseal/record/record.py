@@ -1,16 +1,25 @@
 # SPDX-License-Identifier: Apache-2.0
 """The one record of a release.  Terminal, pages, notifications and audit packs only draw it."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
 from enum import StrEnum
+from typing import Final
 
 from quorumseal.kernel.policy import Action
-from quorumseal.record.findings import Finding
+from quorumseal.record.attached import Attached, shown_digests
+from quorumseal.record.marks import Mark
+from quorumseal.record.requests import NamedDigest as NamedDigest
+from quorumseal.record.requests import RequestRecord as RequestRecord
+from quorumseal.record.requests import SharedFinding, record_requests
+from quorumseal.record.timeline import Event, events_of
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.cases import Case
+from quorumseal.rules.cases import Case, Ending
 from quorumseal.rules.history import History
+from quorumseal.rules.notes import Report, request_notes
+from quorumseal.rules.standing import Condition, Standing, standing_of
 from quorumseal.rules.state import LogState
+from quorumseal.rules.turns import who_could_veto
 from quorumseal.value import Value
 
 
@@ -34,71 +43,31 @@ class Verdict(Value):
     """The first line of every screen."""
 
     state: State
+    condition: Condition | None
+    """More exactly, once a release has had its quorum."""
     break_glass: bool
     until: datetime | None
     alarms: int
     warnings: int
 
 
-class SeatedApproval(Value):
-    """An approval that has a seat."""
+class Task(StrEnum):
+    """What a release may need of somebody, the most pressing last."""
 
-    who: str
-    by_passkey: bool
-    at: datetime
-    despite: tuple[str, ...]
-    """The codes of the warnings that were shown."""
-
-
-class RoleRecord(Value):
-    """One role of a quorum."""
-
-    role: str
-    needs: int
-    signed: tuple[SeatedApproval, ...]
-    awaits: tuple[str, ...]
-    """Whose turn it is; nobody whose keys are blocked."""
-
-
-class RequestRecord(Value):
-    """One ceremony of the release."""
-
-    digest: str
-    action: Action
-    requester: str
-    is_open: bool
-    deadline: datetime
-    seats: tuple[RoleRecord, ...]
-
-
-class SharedFinding(Value):
-    """A finding with all who signed it.  Findings add up: none cancels another."""
-
-    finding: Finding
-    signed_by: tuple[str, ...]
-
-
-class Event(Value):
-    """A line of the timeline; ``wrote`` is foreign text."""
-
-    at: datetime
-    what: str
-    who: str | None = None
-    wrote: str | None = None
-
-
-class NamedDigest(Value):
-    """An artifact, or evidence."""
-
-    name: str
-    digest: str
+    REPORT = "report"
+    RATIFY = "ratify"
+    ASK_AGAIN = "ask-again"
+    WITNESS = "witness"
+    VETO = "veto"
+    DECIDE = "decide"
 
 
 class NextStep(Value):
-    """Who should do what."""
+    """Who should do what; only people who can."""
 
     who: tuple[str, ...]
-    do: str
+    do: Task
+    request: str | None = None
 
 
 class Record(Value):
@@ -108,6 +77,8 @@ class Record(Value):
     version: str
     as_of: datetime
     verdict: Verdict
+    main: str
+    """The digest of the request that the verdict, the findings and the files are about."""
     requests: tuple[RequestRecord, ...]
     """The oldest first."""
     findings: tuple[SharedFinding, ...]
@@ -116,6 +87,34 @@ class Record(Value):
     evidence: tuple[NamedDigest, ...]
     witnesses: tuple[str, ...]
     next: tuple[NextStep, ...]
+
+    def request(self, digest: str) -> RequestRecord:
+        return {each.digest: each for each in self.requests}[digest]
+
+    def awaits(self, name: str) -> bool:
+        """Whether an open request waits for this signer's decision, or could still be vetoed by them."""
+        return any(name in each.who and each.do in (Task.DECIDE, Task.VETO) for each in self.next)
+
+
+_STATES: Final = {
+    Condition.GOOD: State.PUBLISHED,
+    Condition.PROVISIONAL: State.PUBLISHED,
+    Condition.AWAITS_WITNESS: State.APPROVED,
+    Condition.HELD: State.HELD,
+    Condition.REVOKED: State.REVOKED,
+    Condition.REVOKED_KEY: State.REVOKED,
+    Condition.UNLISTED: State.REVOKED,
+    Condition.LAPSED: State.LAPSED,
+    Condition.UNWITNESSED: State.EXPIRED,
+}
+"""Of several commits of one version, the first of these speaks for it."""
+_ABORTED: Final = {Ending.REJECTED: State.REJECTED, Ending.EXPIRED: State.EXPIRED}
+_MENDED_BY_ASKING: Final = (Condition.REVOKED_KEY, Condition.UNLISTED, Condition.UNWITNESSED)
+
+
+def digests_to_read(cases: Sequence[Case]) -> frozenset[str]:
+    """Return the attachments that a record shows: reasons, findings and reports, but no evidence."""
+    return frozenset(digest for case in cases for digest in shown_digests(case) if digest)
 
 
 def make_record(
@@ -127,9 +126,105 @@ def make_record(
     at: datetime,
 ) -> Record:
     """Make the record of one version from all its cases, with the attachments of ``digests_to_read``."""
-    raise NotImplementedError
+    attached, by_digest = Attached(attachments), {each.request.digest: each for each in cases}
+    released = (each for each in cases if each.is_committed and each.request.action.releases)
+    standings = {each.request.digest: standing_of(each, state, history, at=at) for each in released}
+    void = {digest: each.void_keys for digest, each in standings.items()}
+    requests = tuple(record_requests(cases, void, state, history, attached, at=at))
+    main = _choose_main(requests, standings)
+    case, standing = by_digest[main.digest], standings.get(main.digest)
+    verdict = _judge(main, case, standing, at)
+    events = (event for each in requests for event in events_of(by_digest[each.digest], each.kind, attached))
+    evidence = request_notes(case.request).evidence
+    return Record(
+        product=case.request.product,
+        version=case.request.version,
+        as_of=at,
+        verdict=verdict,
+        main=main.digest,
+        requests=requests,
+        findings=main.findings,
+        timeline=tuple(sorted(events, key=lambda event: event.at)),
+        files=main.files,
+        evidence=tuple(NamedDigest(name=each.name, digest=each.attachment) for each in evidence),
+        witnesses=tuple(sorted(case.witnessed)),
+        next=(
+            *_steps_after(case, verdict, requests, cases, state),
+            *_steps_of_open(requests, by_digest, state),
+        ),
+    )
 
 
-def digests_to_read(cases: Sequence[Case]) -> frozenset[str]:
-    """Return the attachments that a record shows: reasons, findings and reports, but no evidence."""
-    raise NotImplementedError
+def _choose_main(requests: Sequence[RequestRecord], standings: Mapping[str, Standing]) -> RequestRecord:
+    """What consumers may have comes before what is asked for, so no new request hides a revocation."""
+
+    def rank(request: RequestRecord) -> tuple[bool, int, bool, bool]:
+        standing = standings.get(request.digest)
+        if standing is None or standing.condition is Condition.UNWITNESSED:
+            has_stopped = request.ending is Ending.COMMITTED and request.action is Action.REVOKE
+            return True, not has_stopped, not request.is_open, not request.action.releases
+        return False, list(_STATES).index(standing.condition), False, False
+
+    return min(reversed(requests), key=rank)
+
+
+def _judge(main: RequestRecord, case: Case, standing: Standing | None, at: datetime) -> Verdict:
+    state = State.WAITING
+    ends: datetime | None = main.commits_at or main.deadline
+    if standing is not None:
+        state, ends = _STATES[standing.condition], standing.until
+    elif main.ending is Ending.COMMITTED:  # it stops a release whose entries were lost with a log
+        ends = case.ceremony.until
+        state = State.REVOKED if ends is None else State.HELD if at < ends else State.EXPIRED
+    elif main.ending is not None:
+        state, ends = _ABORTED.get(main.ending, State.CANCELLED), None
+    marks = [each.finding.mark for each in main.findings]
+    return Verdict(
+        state=state,
+        condition=standing.condition if standing else None,
+        break_glass=main.action is Action.BREAK_GLASS,
+        until=ends,
+        alarms=marks.count(Mark.ALARM),
+        warnings=marks.count(Mark.WARNING),
+    )
+
+
+def _steps_after(
+    main: Case, verdict: Verdict, requests: Sequence[RequestRecord], cases: Sequence[Case], state: LogState
+) -> Iterator[NextStep]:
+    for case in cases:
+        if case.is_committed and case.request.action is Action.BREAK_GLASS and not case.declarations(Report):
+            involved = {*case.request.requesters, *(each.decision.signer for each in case.ceremony.decisions)}
+            yield NextStep(who=_able(involved, state), do=Task.REPORT, request=case.request.digest)
+    rule = state.policy.find_rule(Action.RELEASE, main.request.product)
+    if rule and not any(each.is_open and each.action is Action.RELEASE for each in requests):
+        askers = _able((each.name for each in state.policy.signers if each.roles & rule.requesters), state)
+        if verdict.condition in _MENDED_BY_ASKING:
+            yield NextStep(who=askers, do=Task.ASK_AGAIN)
+        elif verdict.break_glass and verdict.state in (State.APPROVED, State.PUBLISHED, State.LAPSED):
+            yield NextStep(who=askers, do=Task.RATIFY)
+    for waiting in state.witnessing.commits:
+        if waiting.request == main.request.digest and verdict.state is State.APPROVED:
+            absent = (each for each in waiting.witnesses if state.awaits_witness(each))
+            yield NextStep(who=tuple(sorted(each.rpartition("/")[2] for each in absent)), do=Task.WITNESS)
+
+
+def _steps_of_open(
+    requests: Iterable[RequestRecord], cases: Mapping[str, Case], state: LogState
+) -> Iterator[NextStep]:
+    for request in requests:
+        if request.commits_at is not None:
+            holders = who_could_veto(cases[request.digest].ceremony, state.blocked)
+            yield NextStep(who=holders, do=Task.VETO, request=request.digest)
+        elif request.awaits:
+            yield NextStep(who=request.awaits, do=Task.DECIDE, request=request.digest)
+
+
+def _able(names: Iterable[str], state: LogState) -> tuple[str, ...]:
+    """Return the persons among them who have an agent's key that is not blocked (D1)."""
+    wanted = set(names)
+    persons = (each for each in state.policy.signers if each.name in wanted and not each.machine)
+    able = (
+        each for each in persons if any(not (key.is_passkey or key.id in state.blocked) for key in each.keys)
+    )
+    return tuple(sorted(each.name for each in able))

@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What statements name by digest: texts and findings.  Only bytes with that digest are believed."""
+
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from quorumseal.kernel.statements import Approval, Decision
+from quorumseal.record.findings import Finding, as_others_read_it, read_findings
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import Refusal
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.cases import Case
+from quorumseal.rules.notes import Report, decision_notes, request_notes
+
+MAX_TEXT_CHARS: Final = 4000
+MISSING_FINDINGS: Final = Finding(
+    code="findings-missing", mark=Mark.ALARM, says="What was found is missing, or cannot be read"
+)
+MISSING_TEXT: Final = "(a text is signed here, but missing)"
+
+
+class Attached:
+    """The attachments at hand."""
+
+    def __init__(self, attachments: Mapping[str, Attachment]) -> None:
+        self._attachments = attachments
+        self._findings: dict[str, tuple[Finding, ...]] = {}
+
+    def text(self, digest: str | None) -> str | None:
+        if digest is None:
+            return None
+        content = self._find_content(digest)
+        if content is None:
+            return MISSING_TEXT
+        text = content[: 4 * MAX_TEXT_CHARS + 1].decode(errors="replace")
+        return text if len(text) <= MAX_TEXT_CHARS else text[: MAX_TEXT_CHARS - 1] + "…"
+
+    def findings(self, decision: Decision) -> tuple[Finding, ...]:
+        """Return what a signer was shown."""
+        if decision.digest not in self._findings:
+            self._findings[decision.digest] = self._read_findings(decision)
+        return self._findings[decision.digest]
+
+    def despite(self, decision: Decision) -> tuple[str, ...]:
+        """Return the codes of the warnings that an approval was given despite."""
+        found = self.findings(decision) if isinstance(decision, Approval) else ()
+        return tuple(dict.fromkeys(each.code for each in found if each.is_warning))
+
+    def _read_findings(self, decision: Decision) -> tuple[Finding, ...]:
+        digest = decision_notes(decision).findings
+        if digest is None and not isinstance(decision, Approval):
+            return ()  # a no needs no look at the files
+        try:
+            return tuple(map(as_others_read_it, read_findings(self._find_content(digest or "") or b"")))
+        except Refusal:
+            return (MISSING_FINDINGS,)
+
+    def _find_content(self, digest: str) -> bytes | None:
+        found = self._attachments.get(digest)
+        return found.content if found is not None and found.digest == digest else None
+
+
+def shown_digests(case: Case) -> Iterator[str | None]:
+    """Yield what a record reads of a case."""
+    yield request_notes(case.request).reason
+    for each in case.ceremony.decisions:
+        notes = decision_notes(each.decision)
+        yield from (notes.findings, notes.reason)
+    yield from (each.text for each in case.declarations(Report))

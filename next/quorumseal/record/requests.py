@@ -1,0 +1,203 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One ceremony in a record: what was asked, who sits where, who is awaited, and what they found."""
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
+from datetime import datetime, timedelta
+
+from quorumseal.kernel.ceremony import SignedDecision
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Approval, Rejection
+from quorumseal.kernel.tally import Tally, count
+from quorumseal.record.attached import Attached
+from quorumseal.record.findings import Finding, arrange_findings
+from quorumseal.rules.cases import Case, Ending
+from quorumseal.rules.endings import commits_at, find_ending, last_chance
+from quorumseal.rules.history import History
+from quorumseal.rules.notes import decision_notes, request_notes
+from quorumseal.rules.state import LogState
+from quorumseal.rules.turns import tally_of, whose_turn
+from quorumseal.value import Value, field
+
+
+class NamedDigest(Value):
+    """An artifact, or evidence."""
+
+    name: str
+    digest: str
+
+
+class SharedFinding(Value):
+    """A finding with all who signed it.  Findings add up: none cancels another."""
+
+    finding: Finding
+    signed_by: tuple[str, ...]
+
+
+class SeatedApproval(Value):
+    """An approval that has a seat."""
+
+    who: str
+    by_passkey: bool
+    at: datetime
+    despite: tuple[str, ...]
+    """The codes of the warnings that were shown."""
+    wrote: str | None = None
+
+
+class RoleRecord(Value):
+    """One role of a quorum."""
+
+    role: str
+    needs: int
+    signed: tuple[SeatedApproval, ...]
+    awaits: tuple[str, ...]
+    """Whose turn it is; nobody whose keys are blocked."""
+
+
+class RequestRecord(Value):
+    """One ceremony of the release."""
+
+    digest: str
+    action: Action
+    ratifies: bool
+    requester: str
+    by_machine: str | None
+    """The machine that asked in the requester's name."""
+    reason: str | None
+    files: tuple[NamedDigest, ...]
+    waivers: tuple[str, ...]
+    lifts: tuple[str, ...]
+    lasts: timedelta | None = field(repr=False)
+    is_open: bool
+    deadline: datetime
+    commits_at: datetime | None
+    """The end of its veto window, once that runs."""
+    ending: Ending | None
+    ended_by: tuple[str, ...]
+    seats: tuple[RoleRecord, ...]
+    findings: tuple[SharedFinding, ...] = field(repr=False)
+    """Of all requests for the same, so that asking again washes no warning away."""
+
+    @property
+    def kind(self) -> str:
+        """As people call it."""
+        if self.ratifies:
+            return "ratification"
+        return "revocation" if self.action is Action.REVOKE else str(self.action)
+
+    @property
+    def awaits(self) -> tuple[str, ...]:
+        return tuple(sorted({name for role in self.seats for name in role.awaits}))
+
+    @property
+    def missing(self) -> int:
+        """How many seats are empty."""
+        return sum(role.needs - len(role.signed) for role in self.seats)
+
+
+def record_requests(
+    cases: Sequence[Case],
+    void: Mapping[str, Set[str]],
+    state: LogState,
+    history: History,
+    attached: Attached,
+    *,
+    at: datetime,
+) -> Iterator[RequestRecord]:
+    """Yield the record of each case.  ``void`` has the revoked keys that do not count for a committed one."""
+    alike: dict[object, list[Case]] = defaultdict(list)
+    for case in cases:
+        alike[_subject_of(case)].append(case)
+    findings = {subject: _merge_findings(each, attached) for subject, each in alike.items()}
+    broken_glass = False
+    for case in cases:
+        request, ceremony = case.request, case.ceremony
+        # A coordinator that is gone has not written the ending.  Only a commit must be written to count.
+        due = None if case.ending else find_ending(case, state, history, at=at)
+        ending = case.ending or (None if due is Ending.COMMITTED else due)
+        if ending is None:
+            tally, turns = tally_of(ceremony, state.blocked), whose_turn(case, state)
+        else:
+            tally, turns = count(ceremony, ceremony.policy, void.get(request.digest, frozenset())), {}
+        yield RequestRecord(
+            digest=request.digest,
+            action=request.action,
+            ratifies=broken_glass and request.action is Action.RELEASE,
+            requester=request.on_behalf_of or request.signer,
+            by_machine=request.on_behalf_of and request.signer,
+            reason=attached.text(request_notes(request).reason),
+            files=tuple(
+                NamedDigest(name=each.name, digest=f"sha256:{each.digest.sha256.hex()}")
+                for each in request.artifacts
+            ),
+            waivers=tuple(sorted(request.waivers)),
+            lifts=tuple(sorted(request.lifts)),
+            lasts=ceremony.rule.lasts if ceremony.rule else None,
+            is_open=ending is None,
+            deadline=min(case.deadline, last_chance(ceremony)),
+            commits_at=None if ending else commits_at(case, state),
+            ending=ending,
+            ended_by=_find_enders(case, tally, ending),
+            seats=_record_seats(case, tally, turns, attached),
+            findings=findings[_subject_of(case)],
+        )
+        if case.is_committed and request.action.releases:
+            broken_glass = request.action is Action.BREAK_GLASS
+
+
+def _subject_of(case: Case) -> object:
+    request = case.request
+    return request.action.releases, frozenset(each.digest for each in request.artifacts)
+
+
+def _merge_findings(cases: Iterable[Case], attached: Attached) -> tuple[SharedFinding, ...]:
+    found_by: dict[str, list[Finding]] = defaultdict(list)
+    for case in cases:
+        for signed in case.ceremony.decisions:
+            found_by[signed.decision.signer] += attached.findings(signed.decision)
+    signers: dict[Finding, list[str]] = defaultdict(list)
+    for name, found in sorted(found_by.items()):
+        for finding in arrange_findings(found):  # bounded for each signer, however often they decide
+            signers[finding].append(name)
+    worst_first = sorted(signers, key=lambda finding: finding.mark.rank)
+    return tuple(SharedFinding(finding=each, signed_by=tuple(signers[each])) for each in worst_first)
+
+
+def _find_enders(case: Case, tally: Tally, ending: Ending | None) -> tuple[str, ...]:
+    """Why a ceremony was aborted is the coordinator's word, so a name stands here only for a signature."""
+    if ending is Ending.REJECTED:
+        noes = (each.decision for each in case.ceremony.decisions if isinstance(each.decision, Rejection))
+        return tally.vetoed_by or tuple(sorted({each.signer for each in noes}))
+    return tally.cancelled_by if ending is Ending.CANCELLED else ()
+
+
+def _record_seats(
+    case: Case, tally: Tally, turns: Mapping[str, tuple[str, ...]], attached: Attached
+) -> tuple[RoleRecord, ...]:
+    approvals: dict[str, list[tuple[datetime, SignedDecision]]] = defaultdict(list)
+    for logged, signed in zip(case.chain[1:], case.ceremony.decisions, strict=False):
+        if isinstance(signed.decision, Approval):
+            approvals[signed.decision.signer].append((logged.entry.at, signed))
+
+    def seated(name: str) -> SeatedApproval:
+        """A second, calmer approval takes no warning back."""
+        decisions = [signed.decision for _, signed in approvals[name]]
+        reasons = [decision_notes(each).reason for each in decisions]
+        return SeatedApproval(
+            who=name,
+            by_passkey=name in tally.by_passkey,
+            at=approvals[name][-1][0],
+            despite=tuple(dict.fromkeys(code for each in decisions for code in attached.despite(each))),
+            wrote=attached.text(next(filter(None, reversed(reasons)), None)),
+        )
+
+    return tuple(
+        RoleRecord(
+            role=each.role,
+            needs=each.threshold,
+            signed=tuple(map(seated, each.signers)),
+            awaits=turns.get(each.role, ()),
+        )
+        for each in tally.seats
+    )

@@ -1,0 +1,209 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A record on a terminal: verdict, findings, approvals, the requester's words, and what to do."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from quorumseal.kernel.policy import Action
+from quorumseal.record.findings import Finding, arrange_findings, as_others_read_it
+from quorumseal.record.marks import Mark
+from quorumseal.record.record import Record, State
+from quorumseal.record.requests import RequestRecord, RoleRecord, SeatedApproval
+from quorumseal.terminal.findings_screen import draw_findings as draw_findings
+from quorumseal.terminal.findings_screen import draw_shared_findings
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.layout import GAP
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.timeline_screen import draw_timeline
+from quorumseal.terminal.times import duration_text
+from quorumseal.terminal.verdict_line import Viewer as Viewer
+from quorumseal.terminal.verdict_line import awaited_text, next_commands, request_line, verdict_words
+from quorumseal.terminal.verdict_line import verdict_line as verdict_line
+from quorumseal.terminal.words import count_text, names_text
+
+MAX_SHOWN_FILES: Final = 8
+_MAX_NAME_COLUMNS: Final = 28
+
+
+def draw_record(screen: Screen, record: Record, viewer: Viewer, *, explain: bool = False) -> None:
+    """Draw all about a release."""
+    draw_verdict(screen, record, viewer)
+    main = record.request(record.main)
+    shown = [each for each in record.requests if each.is_open or each is main]
+    for request in shown:
+        _draw_exceptions(screen, request)
+    draw_shared_findings(screen, record.findings, viewer.name)
+    screen.line()
+    draw_timeline(screen, record.timeline, whole=explain)
+    for request in shown:
+        draw_seats(screen, request, viewer)
+    if explain:
+        _draw_digests(screen, record)
+    draw_next(screen, record, viewer)
+
+
+def draw_review(
+    screen: Screen, record: Record, viewer: Viewer, request: str, found: Sequence[Finding]
+) -> None:
+    """Draw what somebody is asked to decide on, with what their own machine found."""
+    asked, own = record.request(request), arrange_findings(found)
+    screen.say(*request_line(record, asked, viewer))
+    if request != record.main or record.verdict.state is not State.WAITING:
+        screen.say(*verdict_line(record, viewer))
+    seen = set(map(as_others_read_it, own))
+    theirs = [each for each in asked.findings if each.finding not in seen]
+    _draw_concern(screen, [*own, *(each.finding for each in theirs)], asked)
+    _draw_exceptions(screen, asked)
+    _draw_asked(screen, asked)
+    # What others wrote comes first, so that no flood of it hides what this machine knows.
+    draw_shared_findings(screen, theirs, viewer.name)
+    if own:
+        screen.line()
+        screen.line("Found on this machine")
+        draw_findings(screen, own)
+        _draw_disagreements(screen, asked, own, viewer)
+    draw_seats(screen, asked, viewer, with_reasons=True)
+    if asked.reason is not None:
+        screen.line()
+        screen.line(f"{asked.by_machine or asked.requester} writes")
+        screen.quote(asked.reason)
+
+
+def draw_verdict(screen: Screen, record: Record, viewer: Viewer) -> None:
+    """Draw how a release stands, and each other request about it that is open."""
+    screen.say(*verdict_line(record, viewer))
+    for request in record.requests:
+        if request.is_open and (request.digest != record.main or record.verdict.state is not State.WAITING):
+            screen.say(*request_line(record, request, viewer))
+
+
+def draw_next(screen: Screen, record: Record, viewer: Viewer) -> None:
+    if commands := next_commands(record, viewer):
+        screen.line()
+    for label, command in commands:
+        screen.command(label, command)
+
+
+def draw_list(screen: Screen, records: Sequence[Record], viewer: Viewer) -> None:
+    """Draw a row for each release, and one more for each other request that is open."""
+    names = [f"{each.product}@{each.version}" for each in records]
+    width = min(max(map(len, names), default=0), _MAX_NAME_COLUMNS)
+    for name, record in zip(names, records, strict=True):
+        mark, words = verdict_words(record, viewer)
+        concerns = record.verdict.alarms + record.verdict.warnings
+        if concerns and mark is Mark.WAITING:
+            words += f"; {count_text(concerns, 'warning')}"
+        screen.item(name.ljust(width), words, mark=mark, indent="")
+        for request in record.requests:
+            if request.is_open and (
+                request.digest != record.main or record.verdict.state is not State.WAITING
+            ):
+                screen.say(*request_line(record, request, viewer), indent=GAP)
+
+
+def draw_seats(screen: Screen, request: RequestRecord, viewer: Viewer, *, with_reasons: bool = False) -> None:
+    if not request.seats:
+        return
+    needed = sum(each.needs for each in request.seats)
+    kind = request.kind
+    screen.line()
+    screen.line(
+        f"Approvals{'' if kind == 'release' else f' of the {kind}'}, {needed - request.missing} of {needed}"
+    )
+    width = max(len(each.role) for each in request.seats)
+    for role in request.seats:
+        words = "; ".join(_seat_words(role, viewer)) or "nobody"
+        screen.item(role.role.ljust(width), words, mark=_seat_mark(role, request))
+        for each in role.signed if with_reasons else ():
+            if each.wrote is not None:
+                screen.add(f"{each.who} writes", indent=GAP)
+                screen.quote(each.wrote, indent=GAP * 2, max_lines=3)
+
+
+def _seat_mark(role: RoleRecord, request: RequestRecord) -> Mark:
+    if any(each.despite for each in role.signed):
+        return Mark.WARNING
+    if len(role.signed) == role.needs:
+        return Mark.PROVED
+    return Mark.WAITING if request.is_open else Mark.FACT
+
+
+def _seat_words(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
+    def person(approval: SeatedApproval) -> str:
+        name = "you" if approval.who == viewer.name else approval.who
+        return f"{name} (by passkey)" if approval.by_passkey else name
+
+    if calm := [person(each) for each in role.signed if not each.despite]:
+        yield ", ".join(calm)
+    for each in role.signed:
+        if each.despite:
+            yield f"{person(each)}, despite {count_text(len(each.despite), 'warning')}"
+    missing = role.needs - len(role.signed)
+    if missing and role.awaits:
+        yield awaited_text(role.awaits, missing, viewer)
+    elif missing and role.signed:
+        yield f"{missing} missing"
+
+
+def _draw_concern(screen: Screen, findings: Sequence[Finding], asked: RequestRecord) -> None:
+    if warnings := [each.mark for each in findings if each.is_warning]:
+        mark = Mark.ALARM if Mark.ALARM in warnings else Mark.WARNING
+        screen.say(mark, f"{count_text(len(warnings), 'warning')}. Ask before you approve.")
+    elif asked.action.releases:
+        screen.say(Mark.UNKNOWN, "No program judged what the code does.")
+
+
+def _draw_exceptions(screen: Screen, request: RequestRecord) -> None:
+    if request.waivers:
+        waived = names_text(request.waivers, limit=len(request.waivers))
+        screen.say(Mark.WARNING, f"The {request.kind} waives these checks: {waived}")
+    if request.lifts:
+        lifted = count_text(len(request.lifts), "hold or revocation", "holds or revocations")
+        screen.say(Mark.WARNING, f"The {request.kind} lifts {lifted}: what was stopped counts again")
+    if request.action is Action.BREAK_GLASS and request.is_open and request.lasts:
+        screen.say(
+            Mark.WARNING,
+            f"It needs fewer people than a release, and counts for {duration_text(request.lasts)}",
+        )
+
+
+def _draw_asked(screen: Screen, request: RequestRecord) -> None:
+    who = (
+        request.requester
+        if request.by_machine is None
+        else f"{request.by_machine}, in {request.requester}'s name,"
+    )
+    what = {Action.REVOKE: "revoke it for good", Action.HOLD: "hold it"}.get(request.action, "release")
+    if request.action is Action.HOLD and request.lasts:
+        what += f" for {duration_text(request.lasts)}"
+    files = count_text(len(request.files), "file")
+    if not request.action.releases:
+        files = f"with {files} under whatever version" if request.files else ""
+    screen.line()
+    screen.line(f"{who} asks to {what} {files}".rstrip())
+    for file in request.files[:MAX_SHOWN_FILES]:
+        screen.quote(file.name, max_lines=2)
+    if len(request.files) > MAX_SHOWN_FILES:
+        screen.add(f"and {len(request.files) - MAX_SHOWN_FILES:,} more: --json lists all")
+
+
+def _draw_disagreements(screen: Screen, asked: RequestRecord, own: Sequence[Finding], viewer: Viewer) -> None:
+    """Somebody who signs empty findings hides nothing: the next machine finds it, and says so."""
+    warned = {each.code for each in own if each.is_warning}
+    approvals = (each for role in asked.seats for each in role.signed if each.who != viewer.name)
+    if blind := [each.who for each in approvals if not warned <= set(each.despite)]:
+        screen.say(
+            Mark.WARNING, f"{names_text(blind)} approved without some of these warnings. Ask why.", indent=GAP
+        )
+
+
+def _draw_digests(screen: Screen, record: Record) -> None:
+    screen.line()
+    screen.line("Digests")
+    screen.facts(
+        [
+            *((as_word(each.name), each.digest) for each in (*record.files, *record.evidence)),
+            *((f"{each.kind} by {each.requester}", each.digest) for each in record.requests),
+            ("witnessed by", names_text(record.witnesses)),
+        ]
+    )

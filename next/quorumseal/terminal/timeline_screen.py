@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What happened to a release, by the log's times."""
+
+from collections.abc import Sequence
+from datetime import UTC
+from typing import Final
+
+from quorumseal.record.timeline import Event
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.times import day_text, time_text
+from quorumseal.terminal.words import count_text
+
+MAX_SHOWN_EVENTS: Final = 30
+
+
+def draw_timeline(screen: Screen, events: Sequence[Event], *, whole: bool = False) -> None:
+    shown = events if whole else events[-MAX_SHOWN_EVENTS:]
+    screen.line("Timeline (UTC)")
+    if earlier := len(events) - len(shown):
+        screen.add(f"{count_text(earlier, 'earlier event')}: --explain shows all")
+    width, day = max((len(day_text(each.at)) for each in shown), default=0), ""
+    for event in shown:
+        before, day = day, day_text(event.at)
+        label = f"{day if day != before else '':>{width}} {event.at.astimezone(UTC):%H:%M}"
+        screen.item(label, event_text(event))
+        if event.wrote is not None:
+            screen.quote(event.wrote, indent=" " * (len(label) + 4), max_lines=6)
+
+
+def event_text(event: Event) -> str:
+    despite = f" despite {count_text(len(event.despite), 'warning')}" if event.despite else ""
+    until = "" if event.until is None else f" to {time_text(event.until)}"
+    return f"{event.who} {event.what}{despite}{until}" if event.who else event.what

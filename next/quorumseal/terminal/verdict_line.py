@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The first line about a release, and the last: how it stands, and what this viewer can do."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final
+
+from quorumseal.kernel.policy import Action
+from quorumseal.record.marks import Mark
+from quorumseal.record.record import NextStep, Record, RequestRecord, State, Task
+from quorumseal.rules.cases import Ending
+from quorumseal.rules.standing import Condition
+from quorumseal.terminal.times import distance_text, time_text
+from quorumseal.terminal.words import MAX_LISTED_NAMES, count_text, names_text
+from quorumseal.value import Value
+
+
+class Viewer(Value):
+    """Who reads a screen."""
+
+    name: str | None = None
+    """An auditor has none that signs."""
+    options: str = ""
+    """Ends every command, so that it works where it is pasted: `` --home X``."""
+
+
+_ENDED: Final = {
+    Ending.COMMITTED: "was approved",
+    Ending.REJECTED: "was rejected",
+    Ending.CANCELLED: "was cancelled",
+    Ending.EXPIRED: "expired",
+    Ending.SUPERSEDED: "was replaced by another request",
+    Ending.VOID: "is void: a key was blocked, the policy changed, or a quota was used up",
+}
+_VOID: Final[Mapping[Condition | None, str]] = {
+    Condition.REVOKED_KEY: "counts no more: it needs a key that was revoked",
+    Condition.UNLISTED: "counts no more: the new log did not take it over",
+    Condition.UNWITNESSED: "was never published: no witness saw it in time",
+}
+
+
+def verdict_line(record: Record, viewer: Viewer) -> tuple[Mark, str]:
+    mark, predicate = verdict_words(record, viewer)
+    return mark, f"{record.product} {record.version} {predicate}"
+
+
+def verdict_words(record: Record, viewer: Viewer) -> tuple[Mark, str]:
+    """Return how a release stands, without its name.  Only what nobody warned of gets a tick."""
+    verdict, main = record.verdict, record.request(record.main)
+    until = "" if verdict.until is None else f" until {time_text(verdict.until)}"
+    concerns = verdict.alarms + verdict.warnings
+    match verdict.state:
+        case State.WAITING:
+            kind = "" if main.action is Action.RELEASE else f"({main.action}) "
+            return Mark.WAITING, kind + _waiting_words(record, main, viewer)
+        case State.APPROVED:
+            return Mark.WAITING, "is approved, and waits for a witness to be published"
+        case State.PUBLISHED if verdict.break_glass:
+            return Mark.WARNING, f"is published by break-glass, and counts only{until}"
+        case State.PUBLISHED if concerns:
+            return Mark.WARNING, f"is published, despite {count_text(concerns, 'warning')}"
+        case State.PUBLISHED if main.waivers or main.lifts:
+            return Mark.WARNING, "is published, with an exception"
+        case State.PUBLISHED:
+            return Mark.PROVED, "is published"
+        case _:
+            return _stopped_words(record, main, until)
+
+
+def _stopped_words(record: Record, main: RequestRecord, until: str) -> tuple[Mark, str]:
+    match record.verdict.state:
+        case State.HELD:
+            return Mark.ALARM, f"is held{until}"
+        case _ if record.verdict.condition in _VOID:
+            return Mark.ALARM, _VOID[record.verdict.condition]
+        case State.REVOKED:
+            return Mark.ALARM, "is revoked"
+        case State.LAPSED:
+            return Mark.ALARM, "has lapsed: its break-glass ended, and nothing ratified it"
+        case state:
+            kind = "" if main.action is Action.RELEASE else f"({main.action}) "
+            return Mark.ALARM if state is State.REJECTED else Mark.FACT, kind + _ended_words(main)
+
+
+def request_line(record: Record, request: RequestRecord, viewer: Viewer) -> tuple[Mark, str]:
+    """Return how one request stands, such as a revocation of what is published."""
+    name = f"{record.product} {record.version}"
+    if request.action is not Action.RELEASE or request.ratifies:
+        name = f"The {request.kind} of {name}"
+    if request.is_open:
+        return Mark.WAITING, f"{name} {_waiting_words(record, request, viewer)}"
+    return Mark.FACT, f"{name} {_ended_words(request)}"
+
+
+def _ended_words(request: RequestRecord) -> str:
+    by = f" by {names_text(request.ended_by)}" if request.ended_by else ""
+    return _ENDED[request.ending or Ending.EXPIRED] + by
+
+
+def _waiting_words(record: Record, request: RequestRecord, viewer: Viewer) -> str:
+    if request.commits_at is not None:
+        return f"goes out at {time_text(request.commits_at)}, unless somebody vetoes"
+    left = f"ends {distance_text(request.deadline, at=record.as_of)}"
+    if not request.awaits:
+        return f"waits, but nobody is left who can approve; {left}"
+    return f"{awaited_text(request.awaits, request.missing, viewer, limit=4)}; {left}"
+
+
+def awaited_text(names: Sequence[str], missing: int, viewer: Viewer, *, limit: int = MAX_LISTED_NAMES) -> str:
+    has_choice = missing < len(names)
+    some = f"{missing} approvals from " if has_choice and missing > 1 else ""
+    return f"waits for {some}{names_text(names, 'or' if has_choice else 'and', you=viewer.name, limit=limit)}"
+
+
+def next_commands(record: Record, viewer: Viewer) -> list[tuple[str, str]]:
+    """Return labels and commands, the most pressing last.  Each is one that this viewer may run."""
+    release = f"{record.product}@{record.version}"
+    several = sum(each.is_open for each in record.requests) > 1
+    commands = []
+    for step in sorted(record.next, key=lambda each: viewer.name in each.who):
+        is_ambiguous = several and step.do is not Task.REPORT
+        which = f" --request {step.request[7:19]}" if step.request and is_ambiguous else ""
+        for label, words, options in _commands_for(step, record, viewer):
+            commands.append((label, f"quorumseal {words} {release}{which}{options}{viewer.options}"))
+    if record.verdict.state is State.PUBLISHED and not commands:
+        commands.append(("Get its bundle:", f"quorumseal fetch {release}{viewer.options}"))
+    return commands
+
+
+def _commands_for(step: NextStep, record: Record, viewer: Viewer) -> Iterator[tuple[str, str, str]]:
+    is_mine = viewer.name in step.who
+    match step.do:
+        case Task.DECIDE if is_mine:
+            yield "Approve it, or reject:", "approve", ""
+        case Task.DECIDE if step.request and viewer.name == record.request(step.request).requester:
+            yield f"Remind {names_text(step.who, limit=3)}:", "remind", ""
+        case Task.DECIDE | Task.WITNESS:
+            yield "Wait for it:", "wait", ""
+        case Task.VETO if is_mine:
+            yield "To veto it:", "reject", " --why TEXT"
+        case Task.VETO:
+            yield "Wait for it:", "wait", ""
+        case Task.RATIFY if is_mine:
+            yield "Ask the full quorum to ratify it:", "start", ""
+        case Task.REPORT if is_mine:
+            yield "Say what happened:", "report", " --why TEXT"
+        case Task.ASK_AGAIN if is_mine:
+            yield "Ask again for the same files:", "start", ""
+        case _:
+            pass  # somebody else's task
