@@ -5,7 +5,7 @@ Whoever made the parcel is not trusted: each entry passes the rules, and each lo
 its own key signed.  It is one transaction, so it may run beside a coordinator.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from datetime import datetime
 from typing import Final
 
@@ -37,8 +37,10 @@ def organisation_in(items: Iterable[Item]) -> str:
     raise _unusable("it does not hold a log from its beginning")
 
 
-def import_log(storage: Storage, items: Iterable[Item], *, at: datetime) -> Head:
-    """Add the entries and attachments that a database lacks.
+def import_log(
+    storage: Storage, items: Iterable[Item], *, at: datetime, check: Callable[[Head], None] = lambda _: None
+) -> Head:
+    """Add the entries and attachments that a database lacks; none if ``check`` refuses the result.
 
     This is also the operator's word that no replica has more: a restored database waits for nobody after it.
     """
@@ -56,6 +58,7 @@ def import_log(storage: Storage, items: Iterable[Item], *, at: datetime) -> Head
         if head is None or not has_pages:
             raise _unusable("it holds no log")
         _check_signed(head)
+        check(head)
         remember_location(transaction.connection)
     return head
 

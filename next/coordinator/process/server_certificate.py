@@ -43,6 +43,11 @@ class ServerTls(Value):
         return min(each.not_valid_after_utc for each in x509.load_pem_x509_certificates(self.certificate))
 
     @property
+    def der(self) -> bytes:
+        """The server's own certificate, as a handshake shows it."""
+        return x509.load_pem_x509_certificate(self.certificate).public_bytes(Encoding.DER)
+
+    @property
     def is_self_signed(self) -> bool:
         own = x509.load_pem_x509_certificate(self.certificate)
         return own.issuer == own.subject
@@ -96,19 +101,17 @@ class RenewedTls:
         self._stamps = [*map(_stamp, self._files)]
         self.current = read_tls(certificate, key)
 
-    def find_renewed(self) -> ServerTls | None:
-        """Return a new pair, if there is one.  Each handshake asks, from any thread."""
+    def newest_pair(self) -> tuple[bytes, bytes]:
+        """Return certificate and key.  Each handshake asks, from any thread."""
         with self._turn:
-            if (stamps := [*map(_stamp, self._files)]) == self._stamps:
-                return None
-            self._stamps = stamps
-            try:
-                self.current = read_tls(*self._files)
-            except Refusal as refusal:
-                _log.warning("The former certificate stays in use: %s", refusal)
-                return None
-            _log.info("The certificate was read again")
-            return self.current
+            if (stamps := [*map(_stamp, self._files)]) != self._stamps:
+                self._stamps = stamps
+                try:
+                    self.current = read_tls(*self._files)
+                    _log.info("The certificate was read again")
+                except Refusal as refusal:
+                    _log.warning("The former certificate stays in use: %s", refusal)
+            return self.current.certificate, self.current.key
 
 
 def _stamp(file: Path) -> tuple[int, int, int] | None:

@@ -36,7 +36,7 @@ def wrong(says: str, next_step: str, command: str = "") -> Diagnosis:
 
 def refused(refusal: Refusal) -> Diagnosis:
     explained = refusal if isinstance(refusal, ExplainedError) else explain_to_member(refusal)
-    return wrong(explained.reason, explained.next_step)
+    return wrong(explained.reason, explained.next_step, explained.command)
 
 
 def judge_secret(path: Path) -> Diagnosis:

@@ -60,7 +60,7 @@ COMMANDS: Final = {
 
     "try": Command(f"{_OPERATOR}.try_command", "play a whole release on this machine"),
     "doctor": Command(
-        "quorumseal.cli.doctor_command", "find out what is wrong with an agent or a coordinator"
+        "quorumseal.cli.doctor_command", "find out what is wrong with an agent or a coordinator", "healthy"
     ),
     "coordinator init": Command(f"{_OPERATOR}.init_command", "set up a coordinator, and invite the founders"),
     "coordinator invite": Command(f"{_OPERATOR}.invite_command", "invite a newcomer or an auditor"),

@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal coordinator backup``."""
+
+import os
+import sys
+from argparse import ArgumentParser, Namespace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+
+from coordinator.log.backup import write_backup
+from coordinator.server.settings import add_folder_option, in_folder, read_settings
+from quorumseal.cli.refusals import Exit
+from quorumseal.record.marks import Mark
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.words import count_text
+
+ABOUT: Final = """\
+Copy the database, SQLite or PostgreSQL, into one new file, and check the copy.
+The coordinator may run meanwhile. Its keys and settings are not in a backup."""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("file", metavar="FILE", help="a new file; in a folder, it is named after the time")
+    add_folder_option(parser)
+
+
+def run(arguments: Namespace) -> int:
+    with in_folder(arguments.folder) as folder:
+        settings, file = read_settings(folder), Path(arguments.file)
+        if os.path.isdir(file):  # noqa: PTH112 - pathlib raises where it may not look
+            file /= f"{settings.organisation}-{datetime.now(UTC):%Y-%m-%d-%H%M%S}.backup"
+        head = write_backup(settings.database, file, settings.organisation)
+    entries = 0 if head is None else head.state.size
+    if arguments.json:
+        print_json({"done": True, "file": str(file), "entries": entries})
+        return Exit.DONE
+    screen, name = Screen(sys.stdout), as_word(str(file))
+    screen.say(Mark.FACT, f"{name} is a backup of {count_text(entries, 'entry', 'entries')}")
+    screen.add("Keep it on another machine. It has no key: copy the folder's keys apart.")
+    screen.command("To go back to it:", settings.folder.command(f"coordinator restore {name}"))
+    return Exit.DONE

@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal coordinator init``."""
+
+import sys
+from argparse import SUPPRESS, ArgumentParser, ArgumentTypeError, Namespace
+from collections import defaultdict
+from collections.abc import Mapping
+from contextlib import closing
+from typing import Final
+
+from coordinator.operator.invitations import SECRET_WARNING, draw_invitations, invite_all, read_name
+from coordinator.operator.new_folder import (
+    add_layout_options,
+    making_folder,
+    open_unused_database,
+    read_layout,
+    write_new_file,
+)
+from coordinator.server.addresses import is_loopback
+from coordinator.server.founding import offer_founding, read_policy_file
+from coordinator.server.settings import POLICY_FILE, CoordinatorSettings, add_folder_option, in_folder
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.governance.founding import read_founders, suggest_policy_file
+from quorumseal.record.marks import Mark
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.wire.invitations import Invitation
+
+ABOUT: Final = """\
+Set up a coordinator's folder, and print an invitation for each founder. They
+make their keys on their own machines, and sign the first policy there.
+
+  quorumseal coordinator init acme --product widget \\
+    --signer alice=engineering --signer bob=security --signer carol=release \\
+    --address coordinator.acme.example"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("organisation", metavar="ORGANISATION", type=read_name, help="such as acme")
+    parser.add_argument(
+        "--product", metavar="NAME", type=read_name, action="append", default=[], help="what is released"
+    )
+    parser.add_argument(
+        "--signer",
+        metavar="NAME=ROLE",
+        type=_read_signer,
+        action="append",
+        default=[],
+        help="a founder; several roles have commas between them",
+    )
+    parser.add_argument("--policy", metavar="FILE", help="your own policy.toml, instead of those two")
+    add_layout_options(parser)
+    add_folder_option(parser)
+    parser.add_argument("--drill", action="store_true", help=SUPPRESS)
+
+
+def run(arguments: Namespace) -> int:
+    policy_file = _choose_policy_file(arguments)
+    organisation, _ = read_founders(policy_file)
+    if organisation != arguments.organisation:
+        reason = f"{as_word(arguments.policy)} is for {organisation}, not for {arguments.organisation}"
+        raise ExplainedError("usage.arguments", reason, "Correct one of the two names.")
+    with (
+        in_folder(arguments.folder) as folder,
+        making_folder(folder, organisation, read_layout(arguments)) as settings,
+    ):
+        write_new_file(folder, POLICY_FILE, policy_file.encode())
+        with closing(open_unused_database(settings)) as storage, storage.writing() as transaction:
+            invitations = invite_all(transaction, settings, offer_founding(transaction, settings))
+    if arguments.json:
+        lines = {name: str(each) for name, each in invitations.items()}
+        print_json(
+            {"done": True, "folder": str(folder.path), "address": settings.address, "invitations": lines}
+        )
+    else:
+        _draw(settings, invitations)
+    return Exit.DONE
+
+
+def _choose_policy_file(arguments: Namespace) -> str:
+    if arguments.policy is not None and not (arguments.product or arguments.signer or arguments.drill):
+        return read_policy_file(arguments.policy)
+    if arguments.policy is not None or not (arguments.product and arguments.signer):
+        reason = "It takes --product and a --signer for each founder, or else only --policy"
+        raise ExplainedError("usage.arguments", reason, "For an example: quorumseal coordinator init --help")
+    roles_of: dict[str, set[str]] = defaultdict(set)
+    for name, roles in arguments.signer:
+        roles_of[name] |= roles
+    products = list(dict.fromkeys(arguments.product))
+    return suggest_policy_file(arguments.organisation, products, roles_of, drill=arguments.drill)
+
+
+def _read_signer(text: str) -> tuple[str, set[str]]:
+    name, _, roles = text.partition("=")
+    if not roles:
+        raise ArgumentTypeError("write it like alice=engineering")
+    return read_name(name), set(map(read_name, roles.split(",")))
+
+
+def _draw(settings: CoordinatorSettings, invitations: Mapping[str, Invitation]) -> None:
+    screen, folder = Screen(sys.stdout), settings.folder
+    screen.say(
+        Mark.FACT, f"The coordinator of {settings.organisation} is set up in {as_word(str(folder.path))}"
+    )
+    if all(map(is_loopback, settings.address.split(","))):
+        screen.say(
+            Mark.WARNING, "Only this machine reaches it. For colleagues elsewhere, init needs --address."
+        )
+    screen.line()
+    screen.line(f"Send each founder their line. {SECRET_WARNING}")
+    draw_invitations(screen, invitations.values())
+    screen.line()
+    screen.command("Before they join, run it:", folder.command("coordinator run"))

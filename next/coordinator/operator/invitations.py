@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Invitations to the coordinator of a folder, and how they are shown."""
+
+import os
+from argparse import ArgumentTypeError
+from collections.abc import Iterable
+from datetime import UTC, datetime
+from typing import Final
+
+from coordinator.membership.operations import invite
+from coordinator.membership.papers import INVITATION_LIFETIME
+from coordinator.process.server_certificate import read_tls
+from coordinator.server.settings import CoordinatorSettings
+from coordinator.storage.storage import Transaction
+from quorumseal.proofs.strict_json.values import check_name
+from quorumseal.refusal import FormatError
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Screen
+from quorumseal.wire.invitations import CODE_BYTES, Invitation, certificate_fingerprint
+
+SECRET_WARNING: Final = f"It is secret, and works once within {INVITATION_LIFETIME.days} days."
+
+
+def read_name(text: str) -> str:
+    """Read an argument that names a person, a role, a product or an organisation."""
+    try:
+        return check_name(text)
+    except FormatError:
+        raise ArgumentTypeError(f"{as_word(text)} is no name: use a-z, 0-9 and . _ - between them") from None
+
+
+def invite_all(
+    transaction: Transaction, settings: CoordinatorSettings, names: Iterable[str], *, auditor: bool = False
+) -> dict[str, Invitation]:
+    fingerprint = _fingerprint(settings)
+    return {
+        name: invite(
+            transaction,
+            name,
+            organisation=settings.organisation,
+            address=settings.address,
+            fingerprint=fingerprint,
+            auditor=auditor,
+            at=datetime.now(UTC),
+        )
+        for name in names
+    }
+
+
+def direct_members(settings: CoordinatorSettings, names: Iterable[str]) -> dict[str, Invitation]:
+    """Return lines that only say where the coordinator is.  No code is kept, so they admit nobody."""
+    fingerprint = _fingerprint(settings)
+    return {
+        name: Invitation(
+            name=name,
+            organisation=settings.organisation,
+            address=settings.address,
+            code=os.urandom(CODE_BYTES),
+            fingerprint=fingerprint,
+        )
+        for name in names
+    }
+
+
+def draw_invitations(screen: Screen, invitations: Iterable[Invitation]) -> None:
+    for invitation in invitations:
+        screen.command("", f"quorumseal join {as_word(str(invitation))}")
+
+
+def _fingerprint(settings: CoordinatorSettings) -> bytes:
+    """An authority's certificate is renewed, so agents must not pin it."""
+    tls = read_tls(settings.tls_certificate, settings.tls_key)
+    return certificate_fingerprint(tls.certificate) if tls.is_self_signed else b""

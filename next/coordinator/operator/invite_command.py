@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal coordinator invite``."""
+
+import sys
+from argparse import ArgumentParser, Namespace
+from contextlib import closing
+from typing import Final
+
+from coordinator.membership.operations import withdraw
+from coordinator.operator.invitations import SECRET_WARNING, draw_invitations, invite_all, read_name
+from coordinator.server.database import check_database
+from coordinator.server.founding import offer_founding
+from coordinator.server.settings import (
+    POLICY_FILE,
+    CoordinatorSettings,
+    add_folder_option,
+    in_folder,
+    read_settings,
+)
+from coordinator.storage.storage import Storage
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.record.marks import Mark
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Screen, print_json
+
+ABOUT: Final = """\
+Print the command by which a newcomer or an auditor joins. It replaces their
+earlier invitation, and the coordinator may run meanwhile.
+
+Whoever joins can read the log. Only the root can give them a role."""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("name", metavar="NAME", type=read_name, help="as the policy will name them")
+    how = parser.add_mutually_exclusive_group()
+    how.add_argument("--auditor", action="store_true", help="they only read, and need no signing key")
+    how.add_argument("--withdraw", action="store_true", help="end their invitation, and what it has let in")
+    add_folder_option(parser)
+
+
+def run(arguments: Namespace) -> int:
+    with in_folder(arguments.folder) as folder:
+        settings = read_settings(folder)
+        with closing(Storage(settings.database, settings.organisation)) as storage:
+            if arguments.withdraw:
+                _withdraw(storage, arguments.name, as_json=arguments.json)
+            else:
+                _invite(settings, storage, arguments.name, auditor=arguments.auditor, as_json=arguments.json)
+    return Exit.DONE
+
+
+def _invite(
+    settings: CoordinatorSettings, storage: Storage, name: str, *, auditor: bool, as_json: bool
+) -> None:
+    is_founded = check_database(settings, storage) is not None
+    with storage.writing() as transaction:
+        if not is_founded and (name in offer_founding(transaction, settings)) == auditor:
+            raise _not_before_founding(settings, name, auditor=auditor)
+        invitations = invite_all(transaction, settings, [name], auditor=auditor)
+    if as_json:
+        print_json({"done": True, "invitation": str(invitations[name])})
+        return
+    screen = Screen(sys.stdout)
+    screen.say(Mark.FACT, f"{name} is invited to {settings.organisation}{', to read its log' * auditor}.")
+    screen.line(f"Send them this line. {SECRET_WARNING}")
+    draw_invitations(screen, invitations.values())
+
+
+def _not_before_founding(settings: CoordinatorSettings, name: str, *, auditor: bool) -> ExplainedError:
+    if auditor:
+        return ExplainedError(
+            "usage.arguments", f"{name} is a founder, not an auditor", "Leave out --auditor."
+        )
+    return ExplainedError(
+        "usage.arguments",
+        f"{settings.organisation} is not founded yet, and {name} is no founder",
+        f"Wait for the founding; or add them to {as_word(str(settings.folder.path / POLICY_FILE))}, and:",
+        command=f"quorumseal coordinator invite {name}",
+    )
+
+
+def _withdraw(storage: Storage, name: str, *, as_json: bool) -> None:
+    with storage.writing() as transaction:
+        if not withdraw(transaction, name):
+            next_step = f"If the policy lists their keys, two members stop those: quorumseal key block {name}"
+            raise ExplainedError("invitation.unknown", f"{name} has no invitation to withdraw", next_step)
+    if as_json:
+        print_json({"done": True})
+        return
+    screen = Screen(sys.stdout)
+    screen.say(Mark.FACT, f"The invitation of {name} is withdrawn.")
+    screen.add("Keys that came by it are refused, unless the policy lists them.")

@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""From a file to a database: a backup replaces it, and an agent's copy of the log adds to it."""
+
+from collections.abc import Iterator
+from contextlib import closing
+from datetime import UTC, datetime
+from pathlib import Path
+
+from coordinator.log.backup import examine_backup, is_backup, restore_backup
+from coordinator.log.head import Head
+from coordinator.log.recovery import import_log, organisation_in
+from coordinator.server.database import other_log_key
+from coordinator.server.monitor import fetch_health
+from coordinator.server.settings import CoordinatorSettings
+from coordinator.storage.storage import Storage
+from quorumseal.cli.files import open_plain_file
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.rules.state import LogState
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import count_meter
+from quorumseal.value import Value
+from quorumseal.wire.link import LogPage
+from quorumseal.wire.parcels import Item, is_parcel, read_parcel
+
+
+class Restored(Value):
+    """What the database holds now."""
+
+    head: Head | None
+    former: str | None = None
+    """Where a replaced database was put."""
+
+    @property
+    def entries(self) -> int:
+        return 0 if self.head is None else self.head.state.size
+
+    def require_state(self) -> LogState:
+        if self.head is None:
+            raise ExplainedError(
+                "backup.unusable", "That backup is from before the founding", "Name another."
+            )
+        return self.head.state
+
+
+def find_organisation(file: Path) -> str:
+    """Return whose log a file holds, by its own word."""
+    with open_plain_file(str(file)):
+        pass  # says why it cannot be read
+    if is_backup(file):
+        return examine_backup(file, None)[0]
+    if is_parcel(str(file)):
+        return organisation_in(read_parcel(str(file)))
+    reason = f"{as_word(str(file))} is neither a backup nor a copy of the log"
+    raise ExplainedError(
+        "backup.unusable", reason, "Any member makes a copy:", command="quorumseal fetch --log FILE"
+    )
+
+
+def restore(settings: CoordinatorSettings, file: Path, *, has_key: bool) -> Restored:
+    """Without ``has_key``, nothing shows that the log is the true one: the root's members will know."""
+    if is_backup(file):
+        check_stopped(settings)
+        head, former = restore_backup(settings.database, file, settings.organisation)
+        return Restored(head=head, former=former)
+
+    def check_own(head: Head) -> None:
+        if has_key and head.state.policy.log.key not in settings.public_log_keys():
+            raise other_log_key(settings)
+
+    with closing(Storage(settings.database, settings.organisation, create=True)) as storage:
+        return Restored(
+            head=import_log(storage, _showing_progress(file), at=datetime.now(UTC), check=check_own)
+        )
+
+
+def check_stopped(settings: CoordinatorSettings) -> None:
+    try:
+        if fetch_health(settings) is None:
+            return
+    except TimeoutError:
+        pass
+    next_step = "Stop it and its standbys, and run this again."
+    raise ExplainedError("coordinator.running", "Nothing was changed: the coordinator still runs", next_step)
+
+
+def _showing_progress(file: Path) -> Iterator[Item]:
+    total = sum(len(item.entries) for item in read_parcel(str(file)) if isinstance(item, LogPage))
+    show, done = count_meter("Checking entries"), 0
+    try:
+        for item in read_parcel(str(file)):
+            yield item
+            done += len(item.entries) if isinstance(item, LogPage) else 0
+            show(done, total)
+    finally:
+        show(total, total)

@@ -1,0 +1,201 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal coordinator restore``."""
+
+import os
+import sys
+from argparse import ArgumentParser, Namespace
+from contextlib import closing
+from pathlib import Path
+from typing import Final
+
+from coordinator.log.rewind_detector import find_rewind
+from coordinator.operator.invitations import direct_members, draw_invitations
+from coordinator.operator.log_changes import make_log_key, propose_log
+from coordinator.operator.new_folder import (
+    Layout,
+    add_layout_options,
+    making_folder,
+    open_unused_database,
+    read_layout,
+)
+from coordinator.operator.restoration import Restored, check_stopped, find_organisation, restore
+from coordinator.server.addresses import is_loopback
+from coordinator.server.database import check_database
+from coordinator.server.founding import origin_of
+from coordinator.server.monitor import fetch_health
+from coordinator.server.settings import (
+    CoordinatorSettings,
+    Folder,
+    add_folder_option,
+    change_setting,
+    in_folder,
+    read_settings,
+)
+from coordinator.storage.engines import address_of
+from coordinator.storage.storage import Storage
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.governance.words import fingerprint, root_text
+from quorumseal.kernel.signers import Key
+from quorumseal.record.marks import Mark
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.times import time_text
+from quorumseal.terminal.words import count_text
+from quorumseal.value import replace
+
+ABOUT: Final = """\
+Bring the log back, from a backup or from any agent's copy (fetch --log FILE).
+
+A backup replaces the database, which is put aside; stop the coordinator first.
+A copy adds the entries that the database lacks. With --database, the log moves
+there, and the settings name it.
+
+If the log's key or its last entries are lost for good, --new-log proposes a
+new log to the root. It needs nothing but FILE, and makes the folder if there is
+none; the other options are for that case."""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("file", metavar="FILE", help="a backup, or an agent's copy of the log")
+    parser.add_argument("--new-log", action="store_true", help="go on in a new log, with a new key")
+    add_layout_options(parser)
+    add_folder_option(parser)
+
+
+def run(arguments: Namespace) -> int:
+    file, layout = Path(arguments.file), read_layout(arguments)
+    with in_folder(arguments.folder) as folder:
+        organisation = find_organisation(file)
+        if os.path.lexists(folder.settings_file):
+            settings = _choose_settings(folder, layout, organisation)
+            if arguments.new_log:
+                _report_new_log(*_begin_in_place(settings, file), as_json=arguments.json)
+            else:
+                _report_restored(settings, _restore_in_place(settings, file), as_json=arguments.json)
+        elif arguments.new_log:
+            _report_new_log(*_begin_in_new_folder(folder, organisation, layout, file), as_json=arguments.json)
+        else:
+            raise ExplainedError(
+                "usage.settings",
+                f"{as_word(str(folder.path))} has no settings, and no key for the log",
+                "Put your copy of the folder back. If its keys are lost for good:",
+                command=f"quorumseal coordinator restore {as_word(str(file))} --new-log --address HOST",
+            )
+    return Exit.DONE
+
+
+def _choose_settings(folder: Folder, layout: Layout, organisation: str) -> CoordinatorSettings:
+    settings = read_settings(folder)
+    if layout.address or layout.listen or layout.publish_to or layout.passphrase_file:
+        reason = f"{as_word(str(folder.settings_file))} is there already, so only --database can be changed"
+        raise ExplainedError("usage.arguments", reason, "Edit that file, or name a new folder with --folder.")
+    if organisation != settings.organisation:
+        reason = (
+            f"That file has the log of {organisation}, and this is the coordinator of {settings.organisation}"
+        )
+        raise ExplainedError(
+            "coordinator.other_organisation", reason, "Name another file, or another folder."
+        )
+    if layout.database in (None, settings.database):
+        return settings
+    check_stopped(settings)
+    return replace(settings, database=layout.database or "")
+
+
+def _restore_in_place(settings: CoordinatorSettings, file: Path, *, has_key: bool = True) -> Restored:
+    restored = restore(settings, file, has_key=has_key)
+    if settings.database != read_settings(settings.folder).database:
+        change_setting(settings.folder, "database", settings.database)
+    return restored
+
+
+def _begin_in_place(settings: CoordinatorSettings, file: Path) -> tuple[CoordinatorSettings, Restored]:
+    """The high-water mark stays: it holds until the root has given up what the old log lacks."""
+    check_stopped(settings)
+    restored = _restore_in_place(settings, file, has_key=False)
+    restored.require_state()
+    # The former key stays in the settings if it is there: the root may prefer to wait for the lost entries.
+    kept = [each for each in settings.log_key if os.path.exists(settings.source_of(each))]  # noqa: PTH110
+    change_setting(settings.folder, "log_key", [*kept, make_log_key(settings)])
+    settings = read_settings(settings.folder)
+    _propose_new_log(settings)
+    return settings, restored
+
+
+def _begin_in_new_folder(
+    folder: Folder, organisation: str, layout: Layout, file: Path
+) -> tuple[CoordinatorSettings, Restored]:
+    with making_folder(folder, organisation, layout) as settings:
+        if layout.database is not None:
+            open_unused_database(settings).close()
+        restored = restore(settings, file, has_key=False)
+        restored.require_state()
+        _propose_new_log(settings)
+    return settings, restored
+
+
+def _propose_new_log(settings: CoordinatorSettings) -> None:
+    key = Key.of(settings.open_log_key(settings.log_key[-1]).public)
+    with closing(Storage(settings.database, settings.organisation)) as storage:
+        propose_log(storage, key, origin=origin_of(settings.organisation, key))
+
+
+def _report_restored(settings: CoordinatorSettings, restored: Restored, *, as_json: bool) -> None:
+    try:
+        with closing(Storage(settings.database, settings.organisation)) as storage:
+            check_database(settings, storage)
+            waits = find_rewind(storage, settings.high_water_mark)
+    except ExplainedError as refusal:
+        refusal.lead = f"{_entries_text(restored)} restored, but the coordinator cannot go on"
+        refusal.warnings += _former_text(restored)
+        raise
+    if as_json:
+        print_json({**_restored_json(restored), "waits": waits is not None})
+        return
+    screen, folder = Screen(sys.stdout), settings.folder
+    screen.say(Mark.FACT, f"{_entries_text(restored)} in {as_word(address_of(settings.database))}.")
+    for text in _former_text(restored):
+        screen.add(text)
+    if waits is not None:
+        screen.say(Mark.WAITING, f"It will only answer reads at first: {waits}.")
+        screen.add("Once it runs, any command of theirs ends the wait, such as quorumseal list.")
+    if fetch_health(settings) is None:
+        screen.command("Start it:", folder.command("coordinator run"))
+    else:
+        screen.command("See that it goes on:", folder.command("doctor"))
+
+
+def _report_new_log(settings: CoordinatorSettings, restored: Restored, *, as_json: bool) -> None:
+    state, key = restored.require_state(), fingerprint(settings.public_log_keys()[-1])
+    lines = direct_members(settings, (each.name for each in state.terms.agents))
+    if as_json:
+        invitations = {name: str(each) for name, each in lines.items()}
+        print_json({**_restored_json(restored), "proposed": key, "invitations": invitations})
+        return
+    screen = Screen(sys.stdout)
+    screen.say(
+        Mark.WAITING, f"A new log for {settings.organisation} is proposed. It takes {root_text(state.root)}."
+    )
+    screen.add(f"The old one ends on {time_text(state.ledger.at)}; members who know more will refuse.")
+    for text in _former_text(restored):
+        screen.add(text)
+    if all(map(is_loopback, settings.address.split(","))):
+        screen.say(Mark.WARNING, "Only this machine reaches it. For members elsewhere, it needs --address.")
+    screen.line()
+    screen.line("Send each member their line. It moves their agent here, and shows what to sign.")
+    draw_invitations(screen, lines.values())
+    screen.command("Read the log's new key to them:", key)
+    screen.line()
+    screen.command("Before they do, run it:", settings.folder.command("coordinator run"))
+
+
+def _entries_text(restored: Restored) -> str:
+    return count_text(restored.entries, "entry is", "entries are")
+
+
+def _former_text(restored: Restored) -> tuple[str, ...]:
+    return (f"The former database is kept in {restored.former}.",) if restored.former else ()
+
+
+def _restored_json(restored: Restored) -> dict[str, object]:
+    return {"done": True, "entries": restored.entries, "former": restored.former}

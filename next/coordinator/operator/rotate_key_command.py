@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal coordinator rotate-key``."""
+
+import sys
+from argparse import ArgumentParser, Namespace
+from contextlib import closing
+from pathlib import Path
+from typing import Final
+
+from coordinator.operator.log_changes import make_log_key, propose_log
+from coordinator.server.database import check_database
+from coordinator.server.settings import (
+    CoordinatorSettings,
+    add_folder_option,
+    change_setting,
+    in_folder,
+    read_settings,
+)
+from coordinator.storage.storage import Storage
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.governance.words import fingerprint, root_text
+from quorumseal.kernel.signers import Key
+from quorumseal.keys.sources import resolve_source
+from quorumseal.record.marks import Mark
+from quorumseal.rules.state import LogState
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Screen, print_json
+
+ABOUT: Final = """\
+Replace the key that signs the log. The coordinator may run meanwhile.
+
+The first run makes a key, and proposes it to the root. Once the root has
+signed, the new key signs, and a second run takes the old one out of use."""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument(
+        "--key", metavar="SOURCE", help="take this Ed25519 key: a file, or ssh-agent:SHA256:…"
+    )
+    add_folder_option(parser)
+
+
+def run(arguments: Namespace) -> int:
+    with in_folder(arguments.folder) as folder:
+        settings = read_settings(folder)
+        with closing(Storage(settings.database, settings.organisation)) as storage:
+            state, keys = check_database(settings, storage), settings.public_log_keys()
+            if state is None or state.policy.log.key not in keys:
+                reason = "The root has not yet signed the first policy of this log"
+                raise ExplainedError("coordinator.not_founded", reason, "Run this again once it has.")
+            if len(keys) > 1 and keys[-1] == state.policy.log.key and arguments.key is None:
+                _retire(settings, as_json=arguments.json)
+            else:
+                _propose(settings, storage, state, arguments.key, as_json=arguments.json)
+    return Exit.DONE
+
+
+def _propose(
+    settings: CoordinatorSettings, storage: Storage, state: LogState, given: str | None, *, as_json: bool
+) -> None:
+    """A run after the first proposes the same key again: another policy may have come in between."""
+    if given is not None:
+        source = resolve_source(given, Path.cwd())
+    else:
+        source = settings.log_key[-1] if len(settings.log_key) > 1 else make_log_key(settings)
+    key = Key.of(settings.open_log_key(source).public)
+    if key.id in {each.id for each in state.policy.keys}:
+        raise ExplainedError("usage.arguments", "The policy lists that key already", "Name another one.")
+    # The settings first: the root must never sign for a key that the coordinator cannot find.
+    change_setting(
+        settings.folder, "log_key", [*(each for each in settings.log_key if each != source), source]
+    )
+    propose_log(storage, key, origin=state.policy.log.origin)
+    if as_json:
+        print_json({"done": True, "proposed": fingerprint(key), "key": settings.source_of(source)})
+        return
+    screen = Screen(sys.stdout)
+    screen.say(Mark.WAITING, f"A new key for the log is proposed. It takes {root_text(state.root)}.")
+    screen.facts([("read to them", fingerprint(key)), ("keep a copy", as_word(settings.source_of(source)))])
+    screen.add("Each standby needs that key, and the new log_key in its settings, before they sign.")
+    screen.command("They run:", "quorumseal policy sign")
+    screen.command("Then, here:", settings.folder.command("coordinator rotate-key"))
+
+
+def _retire(settings: CoordinatorSettings, *, as_json: bool) -> None:
+    *former, present = settings.log_key
+    change_setting(settings.folder, "log_key", present)
+    retired = [settings.source_of(each) for each in former]
+    if as_json:
+        print_json({"done": True, "key": settings.source_of(present), "retired": retired})
+        return
+    screen = Screen(sys.stdout)
+    screen.say(Mark.FACT, "The new key signs the log, and the settings name it alone.")
+    screen.facts(("destroy", as_word(each)) for each in retired)
+    screen.command("Make a backup that has the change:", settings.folder.command("coordinator backup FILE"))

@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A running coordinator, wired by hand."""
+
+import logging
+import threading
+from collections.abc import Iterator
+from contextlib import ExitStack, closing, contextmanager
+from typing import Final
+
+from coordinator.grpc_api.api_server import ApiServer
+from coordinator.process.clock import LogClock
+from coordinator.process.limits import Limits
+from coordinator.process.server_certificate import RenewedTls
+from coordinator.publication.publisher import Publisher
+from coordinator.server.addresses import with_port
+from coordinator.server.database import check_database
+from coordinator.server.founding import offer_founding
+from coordinator.server.host import CoordinatorHost
+from coordinator.server.metrics import Metrics, Readings
+from coordinator.server.monitor import Health, Monitor
+from coordinator.server.settings import POLICY_FILE, CoordinatorSettings, read_settings
+from coordinator.storage.storage import Storage
+from coordinator.writer.writer import Writer
+from quorumseal.cli.table import COORDINATOR_SERVICES
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.refusal import Refusal
+from quorumseal.seams.host import start_services
+
+_SECONDS_FOR_A_SERVICE_TO_END: Final = 5
+_log = logging.getLogger(__name__)
+
+
+class Coordinator:
+    """All that runs in one process.  ``running`` makes and starts it."""
+
+    def __init__(self, settings: CoordinatorSettings, storage: Storage) -> None:
+        self._settings = settings
+        self._tls = RenewedTls(settings.tls_certificate, settings.tls_key)
+        self._keys = {each: settings.open_log_key(each) for each in settings.log_key}
+        self.failure: Exception | None = None
+        """Why the writer has ended."""
+        self.listening = self.monitored = ""
+        self.writer = Writer(
+            storage,
+            self._read_log_keys,
+            clock=LogClock(),
+            high_water_mark=settings.high_water_mark,
+            on_failure=self._fail,
+        )
+        self._publisher = Publisher(self.writer, settings.publish_to)
+        self._host = CoordinatorHost(self.writer, settings.folder.settings_file)
+        self._api = ApiServer(
+            self.writer,
+            self._publisher.get_published,
+            listen=settings.listen,
+            tls=self._tls.newest_pair,
+            limits=Limits() if settings.max_calls is None else Limits(calls=settings.max_calls),
+        )
+
+    @property
+    def is_alive(self) -> bool:
+        return self.failure is None and self._api.is_alive
+
+    def start(self, stopping: ExitStack) -> None:
+        """Start each part; the stack stops them, the last one first."""
+        self.writer.start()
+        stopping.callback(self.writer.close)
+        self._publisher.start()
+        stopping.callback(self._publisher.close)
+        self.listening = with_port(self._settings.listen, self._api.start())
+        stopping.callback(self._api.close)
+        monitor = Monitor(self._settings, self.health, Metrics(self._readings).write)
+        stopping.callback(monitor.close)
+        self.monitored = monitor.address
+        stop_services = threading.Event()
+        for thread in start_services(COORDINATOR_SERVICES, self._host, stop_services):
+            stopping.callback(thread.join, _SECONDS_FOR_A_SERVICE_TO_END)
+        stopping.callback(stop_services.set)
+
+    def health(self) -> Health:
+        faults = (*self.writer.obstacles(), *self._publisher.obstacles())
+        return Health(is_serving=self.writer.is_serving, faults=faults)
+
+    def _readings(self) -> Readings:
+        head = self.writer.head
+        return Readings(
+            health=self.health(),
+            state=None if head is None else head.state,
+            oldest_write_seconds=self.writer.oldest_seconds,
+            calls_in_progress=self._api.calls_in_progress,
+            certificate_expires=self._tls.current.expires,
+        )
+
+    def _read_log_keys(self) -> list[PrivateKey]:
+        """Look into the settings again: ``rotate-key`` adds the next key while the coordinator runs."""
+        try:
+            settings = read_settings(self._settings.folder)
+            for source in (each for each in settings.log_key if each not in self._keys):
+                self._keys[source] = settings.open_log_key(source)
+        except Refusal as refusal:
+            _log.warning("The next key of the log cannot be read: %s", refusal)
+        return list(self._keys.values())
+
+    def _fail(self, error: Exception) -> None:
+        self.failure = error
+
+
+@contextmanager
+def running(settings: CoordinatorSettings) -> Iterator[Coordinator]:
+    """Yield a coordinator that serves or stands by; afterwards, calls in progress may finish."""
+    with closing(Storage(settings.database, settings.organisation)) as storage, ExitStack() as stopping:
+        if check_database(settings, storage) is None and (settings.folder.path / POLICY_FILE).exists():
+            with storage.writing() as transaction:
+                offer_founding(transaction, settings)
+        coordinator = Coordinator(settings, storage)
+        coordinator.start(stopping)
+        yield coordinator

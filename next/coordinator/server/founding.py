@@ -1,0 +1,41 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Until the founders have signed, ``policy.toml`` in the folder says what they are offered."""
+
+from typing import Final
+
+from coordinator.membership.operations import store_founding
+from coordinator.server.settings import POLICY_FILE, CoordinatorSettings
+from coordinator.storage.storage import Transaction
+from quorumseal.cli.files import read_bytes
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.governance.founding import read_founders
+from quorumseal.kernel.signers import Key
+from quorumseal.refusal import FormatError
+from quorumseal.terminal.foreign_text import as_word
+
+_MAX_POLICY_FILE_BYTES: Final = 1 << 20
+
+
+def origin_of(organisation: str, first_key: Key) -> str:
+    """Return a name for a log that no other log has, and no witness."""
+    return f"{organisation}/log/{first_key.id[-8:]}"
+
+
+def read_policy_file(path: str) -> str:
+    try:
+        return read_bytes(path, _MAX_POLICY_FILE_BYTES).decode()
+    except (UnicodeDecodeError, FormatError):
+        raise ExplainedError("usage.file", f"{as_word(path)} is no policy.toml", "Check the name.") from None
+
+
+def offer_founding(transaction: Transaction, settings: CoordinatorSettings) -> tuple[str, ...]:
+    """Store the file as it is now, and return the founders.  The log must be empty."""
+    path = str(settings.folder.path / POLICY_FILE)
+    policy_file = read_policy_file(path)
+    organisation, founders = read_founders(policy_file)
+    if organisation != settings.organisation:
+        reason = f"{as_word(path)} is for {organisation}, not for {settings.organisation}"
+        raise ExplainedError("usage.settings", reason, "Correct its name there.")
+    log_key = settings.public_log_keys()[0]
+    store_founding(transaction, policy_file, origin=origin_of(organisation, log_key), log_key=log_key)
+    return founders

@@ -1,0 +1,174 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A coordinator's folder, and ``coordinator.toml`` in it.  The operator's manual explains each setting."""
+
+import json
+import os
+import re
+from argparse import ArgumentParser
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Final
+
+from coordinator.process.running_log import LineFormat
+from coordinator.server.addresses import are_reachable, is_address
+from quorumseal.cli.files import replace_file
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.cli.settings import reading_settings
+from quorumseal.kernel.signers import Key
+from quorumseal.keys.sources import read_public_key, resolve_source, unlock_key
+from quorumseal.proofs.signatures.keys import PrivateKey, Scheme
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.values import check_name
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.value import Value, field
+
+DEFAULT_FOLDER: Final = "quorumseal-coordinator"
+SETTINGS_FILE: Final = "coordinator.toml"
+POLICY_FILE: Final = "policy.toml"
+"""What the founders will sign.  Once they have, nothing reads it."""
+
+
+class Folder(Value):
+    """``--folder``, ``$QUORUMSEAL_FOLDER`` or ``./quorumseal-coordinator``."""
+
+    path: Path
+    is_named: bool = True
+    """By the option, which the next command then needs, too."""
+
+    @classmethod
+    def usual(cls) -> "Folder":
+        return cls(path=Path(os.environ.get("QUORUMSEAL_FOLDER") or DEFAULT_FOLDER), is_named=False)
+
+    @property
+    def settings_file(self) -> Path:
+        return self.path / SETTINGS_FILE
+
+    def command(self, words: str) -> str:
+        """Return a command about this folder, ready to be pasted."""
+        return f"quorumseal {words}" + (f" --folder {as_word(str(self.path))}" if self.is_named else "")
+
+    def complete(self, refusal: ExplainedError) -> ExplainedError:
+        """Name this folder in a refusal's command: the parts that refuse do not know it."""
+        if refusal.command.startswith("quorumseal coordinator ") and "--folder" not in refusal.command:
+            refusal.command = self.command(refusal.command.removeprefix("quorumseal "))
+        return refusal
+
+
+@contextmanager
+def in_folder(option: str | None) -> Iterator[Folder]:
+    """Yield the folder that a command works in."""
+    folder = Folder(path=Path(option)) if option else Folder.usual()
+    try:
+        yield folder
+    except ExplainedError as refusal:
+        folder.complete(refusal)
+        raise
+
+
+def add_folder_option(parser: ArgumentParser) -> None:
+    parser.add_argument("--folder", metavar="DIR", help=f"default: $QUORUMSEAL_FOLDER, or ./{DEFAULT_FOLDER}")
+
+
+class CoordinatorSettings(Value):
+    """What a coordinator needs before it starts.  In the file, paths begin in its folder."""
+
+    folder: Folder
+    organisation: str
+    listen: str
+    address: str
+    """Where agents reach it; several have commas between them."""
+    database: str = field(repr=False)
+    log_key: tuple[str, ...]
+    """Key sources: one, or two while it is replaced.  The policy says which one signs."""
+    passphrase_file: Path | None
+    high_water_mark: Path
+    tls_certificate: Path
+    tls_key: Path
+    publish_to: tuple[Path, ...]
+    metrics: str | None
+    log_format: LineFormat
+    max_calls: int | None
+
+    def source_of(self, log_key: str) -> str:
+        return resolve_source(log_key, self.folder.path)
+
+    def open_log_key(self, log_key: str) -> PrivateKey:
+        key = unlock_key(self.source_of(log_key), self.passphrase_file)
+        if key.public.scheme is not Scheme.ED25519:
+            reason = f"{as_word(log_key)} cannot sign a log: it is no plain Ed25519 key"
+            raise ExplainedError("usage.settings", reason, "Name another key.")
+        return key
+
+    def public_log_keys(self) -> list[Key]:
+        return [Key.of(read_public_key(self.source_of(each))) for each in self.log_key]
+
+
+def read_settings(folder: Folder) -> CoordinatorSettings:
+    if not os.path.lexists(folder.settings_file) and (
+        os.access(folder.path, os.X_OK) or not os.path.lexists(folder.path)
+    ):
+        reason = f"There is no coordinator in {as_word(str(folder.path))}"
+        next_step = "Name its folder with --folder, or set one up: quorumseal coordinator init --help"
+        raise ExplainedError("usage.settings", reason, next_step)
+    with reading_settings(folder.settings_file) as fields:
+        return _read(fields, folder)
+
+
+def _read(fields: Fields, folder: Folder) -> CoordinatorSettings:
+    def path(name: str) -> Path:
+        return folder.path.absolute() / fields.text(name)
+
+    if not are_reachable(fields.text("address")):
+        raise fields.invalid_field("address", "HOST:PORT, or several with commas between them")
+    if not _texts(fields, "log_key"):
+        raise fields.invalid_field("log_key", "a key")
+    published = _texts(fields, "publish_to") if "publish_to" in fields else ()
+    return CoordinatorSettings(
+        folder=folder,
+        organisation=check_name(fields.text("organisation")),
+        listen=_address(fields, "listen"),
+        address=fields.text("address"),
+        database=locate_database(fields.text("database"), folder.path),
+        log_key=_texts(fields, "log_key"),
+        passphrase_file=path("passphrase_file") if "passphrase_file" in fields else None,
+        high_water_mark=path("high_water_mark"),
+        tls_certificate=path("tls_certificate"),
+        tls_key=path("tls_key"),
+        publish_to=tuple(folder.path.absolute() / each for each in published),
+        metrics=_address(fields, "metrics") if "metrics" in fields else None,
+        log_format=fields.choice("log_format", LineFormat) if "log_format" in fields else LineFormat.TEXT,
+        max_calls=fields.integer("max_calls", at_least=16) if "max_calls" in fields else None,
+    )
+
+
+def locate_database(text: str, start: Path) -> str:
+    """Return a server's address as it is, and a file's path from the root on."""
+    file = text.removeprefix("sqlite:///")
+    return text if "://" in file else str(start.absolute() / file)
+
+
+def _address(fields: Fields, name: str) -> str:
+    if not is_address(fields.text(name)):
+        raise fields.invalid_field(name, "HOST:PORT")
+    return fields.text(name)
+
+
+def _texts(fields: Fields, name: str) -> tuple[str, ...]:
+    return tuple(fields.texts(name)) if isinstance(fields.value(name), list) else (fields.text(name),)
+
+
+def setting_line(name: str, value: str | list[str]) -> str:
+    return f"{name} = {json.dumps(value, ensure_ascii=False)}"
+
+
+def change_setting(folder: Folder, name: str, value: str | list[str]) -> None:
+    """Replace one setting; comments and all others stay as the operator wrote them."""
+    written = rf"""(?m)^[ \t]*{name}[ \t]*=[ \t]*(\[[^]]*\]|"(\\.|[^"\\\n])+"|'[^'\n]+')"""
+    text, found = re.subn(
+        written, lambda _: setting_line(name, value), folder.settings_file.read_text(), count=1
+    )
+    if not found:
+        reason = f"{as_word(str(folder.settings_file))} has {name} in a form that cannot be changed"
+        raise ExplainedError("usage.settings", reason, f"Write there: {setting_line(name, value)}")
+    replace_file(str(folder.settings_file), text.encode())

@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal doctor``."""
+
+import os
+import sys
+from argparse import ArgumentParser, Namespace
+from collections.abc import Sequence
+from importlib import import_module
+from pathlib import Path
+from typing import Final
+
+from quorumseal.cli.diagnoses import Diagnosis, refused, wrong
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import Refusal
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.layout import GAP
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.words import count_text
+from quorumseal.value import Value
+
+ABOUT: Final = """\
+Try everything that an agent or a coordinator needs, and say what to do about
+each fault. Without an option it examines whichever of the two is here.
+
+It ends with 3 if something is wrong, so it is also the health check of a
+running coordinator. Warnings end with 0."""
+
+
+class _Program(Value, kw_only=False):
+    name: str
+    module: str
+    """It has ``examine(folder) -> Iterable[Diagnosis]``."""
+    settings_file: str
+    variable: str
+    default: str
+
+    @property
+    def usual_folder(self) -> Path:
+        return Path(os.environ.get(self.variable) or os.path.expanduser(self.default))
+
+
+_AGENT: Final = _Program(
+    "agent", "signer_agent.service.examination", "agent.toml", "QUORUMSEAL_HOME", "~/.quorumseal"
+)
+_COORDINATOR: Final = _Program(
+    "coordinator",
+    "coordinator.operator.examination",
+    "coordinator.toml",
+    "QUORUMSEAL_FOLDER",
+    "quorumseal-coordinator",
+)
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    which = parser.add_mutually_exclusive_group()
+    which.add_argument("--home", metavar="DIR", help="examine the agent in this home")
+    which.add_argument("--folder", metavar="DIR", help="examine the coordinator in this folder")
+
+
+def run(arguments: Namespace) -> int:
+    examined = {program.name: _examine(program, folder) for program, folder in _find(arguments)}
+    healthy = all(each.mark is not Mark.ALARM for found in examined.values() for each in found)
+    if arguments.json:
+        plain = {name: [_diagnosis_json(each) for each in found] for name, found in examined.items()}
+        print_json({"healthy": healthy, **plain})
+    else:
+        for name, found in examined.items():
+            _draw(name, found)
+    return Exit.DONE if healthy else Exit.REFUSED
+
+
+def _find(arguments: Namespace) -> list[tuple[_Program, Path]]:
+    if arguments.home:
+        return [(_AGENT, Path(arguments.home))]
+    if arguments.folder:
+        return [(_COORDINATOR, Path(arguments.folder))]
+    usual = [(program, program.usual_folder) for program in (_COORDINATOR, _AGENT)]
+    if found := [(each, folder) for each, folder in usual if os.path.exists(folder / each.settings_file)]:
+        return found
+    places = " or in ".join(as_word(str(folder)) for _, folder in usual)
+    next_step = "Name an agent's home with --home, or a coordinator's folder with --folder."
+    raise ExplainedError("usage.arguments", f"There is nothing to examine in {places}", next_step)
+
+
+def _examine(program: _Program, folder: Path) -> list[Diagnosis]:
+    found: list[Diagnosis] = []
+    try:
+        found.extend(import_module(program.module).examine(folder))  # keeps what came before a refusal
+    except Refusal as refusal:
+        found.append(refused(refusal))
+    except ModuleNotFoundError as error:
+        found.append(wrong(f"{error.name} is not installed", f"Install quorumseal[{program.name}]."))
+    return found
+
+
+def _draw(name: str, found: Sequence[Diagnosis]) -> None:
+    screen = Screen(sys.stdout)
+    faults = [each for each in found if each.mark is Mark.ALARM]
+    warnings = [each for each in found if each.mark is Mark.WARNING]
+    if faults:
+        screen.say(Mark.ALARM, f"The {name} has {count_text(len(faults), 'fault')}")
+    elif warnings:
+        screen.say(Mark.WARNING, f"The {name} works, with {count_text(len(warnings), 'warning')}")
+    else:
+        screen.say(Mark.FACT, f"Nothing is wrong with the {name}")
+    # The first fault comes last, so that the last line is what to do next.
+    for each in (*(each for each in found if each not in faults + warnings), *warnings, *reversed(faults)):
+        screen.say(each.mark, each.says, indent=GAP)
+        if each.command:
+            screen.command(f"{GAP}{GAP}{each.next_step.removesuffix('.')}:", each.command)
+        elif each.next_step:
+            screen.add(each.next_step, indent=GAP)
+
+
+def _diagnosis_json(found: Diagnosis) -> dict[str, str]:
+    return {"mark": found.mark, "says": found.says, "next_step": found.next_step, "command": found.command}
