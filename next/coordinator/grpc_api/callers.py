@@ -39,7 +39,7 @@ class Callers:
         if caller is None:
             raise Refusal("invitation.unknown" if method == "GetInvitation" else "caller.unknown")
         self._check_signed(token, caller.key, self._membership.organisation)
-        require(not caller.is_blocked, "key.blocked", name=caller.name)
+        require(not caller.is_blocked, "key.blocked", signer=caller.name)
 
         clock = self._writer.clock
         clock.compare_with_caller(token.signed_at)

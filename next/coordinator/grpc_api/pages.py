@@ -46,7 +46,9 @@ class Pages:
             require(not self._is_closed, "coordinator.closing")
             self._writer.require_serving()
             page = reader.find_page(origin, start)
-        return page or await turn.in_thread(partial(reader.read_page, origin, start))
+        if page is not None:
+            return page
+        return await turn.in_thread(partial(reader.read_page, origin, start))
 
     async def _wait(self, seconds: float) -> None:
         news = asyncio.get_running_loop().create_future()

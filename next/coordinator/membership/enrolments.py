@@ -9,11 +9,10 @@ from coordinator.membership.roll import Roll, keys_of
 from coordinator.storage.storage import Transaction
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.refusal import Refusal, require
-from quorumseal.rules.notes import Block
+from quorumseal.rules.blocks import standing_votes
 from quorumseal.rules.proposals import Enrolment
 from quorumseal.value import replace
 
-MAX_ENROLMENT_BYTES: Final = 8 << 10
 _FORGOTTEN_AFTER: Final = timedelta(days=30)
 """From its expiry: so long an invitation that is over says why."""
 
@@ -43,22 +42,17 @@ def enrol(
     put(transaction, voucher.key.id, replace(voucher, envelope=envelope, had=roll.listed.get(voucher.name)))
 
 
-def sponsor(transaction: Transaction, roll: Roll, block: Block, *, at: datetime) -> None:
-    """Keep the invitation of a colleague's block, if its keys are blocked now; it replaces their last."""
-    key = block.invitation
-    if key is None or block.signer == block.owner or not block.keys or not block.keys <= roll.blocked:
+def take_sponsored(transaction: Transaction, roll: Roll, *, at: datetime) -> None:
+    """Keep the invitations that colleagues' blocks have brought: a next policy forgets the blocks."""
+    if roll.state is None:
         return
-    if key.id in _owners_of_keys(roll, but=None):
-        return
-    for name, earlier in roll.papers.vouchers.items():
-        if (earlier.name, earlier.sponsor) == (block.owner, block.signer):
-            remove(transaction, Voucher, name)
-    expires, had = at + INVITATION_LIFETIME, roll.listed.get(block.owner)
-    put(
-        transaction,
-        key.id,
-        Voucher(name=block.owner, key=key, expires=expires, sponsor=block.signer, had=had),
-    )
+    in_use = set(_owners_of_keys(roll, but=None))
+    for vote in standing_votes(roll.state.votes, roll.blocked, at=at):
+        if (key := vote.invitation) is not None and key.id not in in_use:
+            in_use.add(key.id)
+            expires, had = vote.at + INVITATION_LIFETIME, roll.listed.get(vote.owner)
+            invitation = Voucher(name=vote.owner, key=key, expires=expires, sponsor=vote.signer, had=had)
+            put(transaction, key.id, invitation)
 
 
 def tend_vouchers(transaction: Transaction, roll: Roll, *, at: datetime) -> None:
@@ -73,12 +67,12 @@ def tend_vouchers(transaction: Transaction, roll: Roll, *, at: datetime) -> None
 
 
 def _own_key_as_voucher(enrolment: Enrolment, roll: Roll) -> Voucher:
-    """Refuse an agent key, which approves nothing, and a passkey, whose page could show something else."""
+    """Refuse an agent key: it lies on disk, and approves nothing."""
     key, state = enrolment.voucher, roll.state
     signers = () if state is None else (*state.policy.signers, *state.root.signers)
-    if key.is_passkey or not any(each.name == enrolment.name and key in each.keys for each in signers):
+    if not any(each.name == enrolment.name and key in each.keys for each in signers):
         raise Refusal("enrolment.voucher")
-    require(key.id not in roll.blocked, "key.blocked", name=enrolment.name)
+    require(key.id not in roll.blocked, "key.blocked", signer=enrolment.name)
     return Voucher(name=enrolment.name, key=key)
 
 
@@ -87,7 +81,7 @@ def _check_free(enrolment: Enrolment, roll: Roll) -> None:
     owners = _owners_of_keys(roll, but=enrolment.voucher.id)
     for key, purpose in ((enrolment.key, "signs"), (enrolment.agent_key, "calls")):
         if key is not None:
-            require(key.id not in roll.blocked, "key.blocked", name=enrolment.name)
+            require(key.id not in roll.blocked, "key.blocked", signer=enrolment.name)
             require(owners.get(key.id) in (None, (enrolment.name, purpose)), "key.taken")
 
 
@@ -99,7 +93,8 @@ def _owners_of_keys(roll: Roll, *, but: str | None) -> dict[str, tuple[str, str]
             owners[each.agent_key.id] = (each.name, "calls")
             owners |= {} if each.key is None else {each.key.id: (each.name, "signs")}
     if (state := roll.state) is not None:
-        owners |= {key.id: ("", "serves") for key in (*state.policy.keys, *state.policy.revoked_keys)}
+        owners |= {key.id: ("", "serves") for key in state.policy.keys}
+        owners |= {key.id: ("", "is revoked") for key in state.policy.revoked_keys}
         owners |= {each.key.id: (each.name, "calls") for each in state.terms.agents}
         for signer in (*state.root.signers, *state.policy.signers):
             owners |= {key.id: (signer.name, "signs") for key in signer.keys}

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
-from coordinator.membership.enrolments import MAX_ENROLMENT_BYTES, enrol, tend_vouchers
+from coordinator.membership.enrolments import enrol, take_sponsored, tend_vouchers
 from coordinator.membership.papers import Papers, find_version, load_papers
 from coordinator.membership.proposals import (
     adopt_first_due,
@@ -72,20 +72,19 @@ class Membership:
                 self._papers = load_papers(transaction)
 
     def enrol(self, envelope: Envelope, batch: Batch) -> None:
-        require(len(envelope.payload) <= MAX_ENROLMENT_BYTES, "limit.size")
         enrolment = open_enrolment(envelope)
         require(enrolment.organisation == self.organisation, "enrolment.voucher")
-        enrol(batch.transaction, roll_of(batch), envelope, enrolment, at=batch.step.at)
+        enrol(batch.transaction, _roll_of(batch), envelope, enrolment, at=batch.step.at)
         tend(batch)
 
     def take_proposal(self, sent: Proposal, caller: Caller, batch: Batch) -> None:
         keys, at = self._writer.keys, batch.step.at
-        take_proposal(batch.transaction, roll_of(batch), sent, keys, account=caller.account, at=at)
+        take_proposal(batch.transaction, _roll_of(batch), sent, keys, account=caller.account, at=at)
 
     def adopt(self, batch: Batch) -> None:
         """Adopt a proposal that is complete and due, if there is one."""
         before = batch.step.state
-        adopt_first_due(batch.step, roll_of(batch), self._writer.keys)
+        adopt_first_due(batch.step, _roll_of(batch), self._writer.keys)
         if batch.step.state is not before:
             tend(batch)
 
@@ -117,11 +116,12 @@ class Membership:
         return known
 
 
-def roll_of(batch: Batch) -> Roll:
+def _roll_of(batch: Batch) -> Roll:
     return Roll(load_papers(batch.transaction), batch.step.state)
 
 
 def tend(batch: Batch) -> None:
-    roll = roll_of(batch)
+    roll = _roll_of(batch)
+    take_sponsored(batch.transaction, roll, at=batch.step.at)
     tend_vouchers(batch.transaction, roll, at=batch.step.at)
     tend_proposals(batch.transaction, roll, at=batch.step.at)

@@ -12,17 +12,17 @@ from coordinator.process.running_log import log_fields
 from coordinator.storage.storage import Transaction
 from coordinator.writer.log_keys import LogKeys
 from quorumseal.governance.founding import draft_founding, read_founders
-from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import Refusal, require
 from quorumseal.rules.proposals import Proposal, awaited_signers, check_follows, merge_proposals
+from quorumseal.rules.state import LogState
 from quorumseal.rules.step import Step
 from quorumseal.value import replace
 
 MAX_PROPOSALS_PER_CALLER: Final = 3
 """One more takes the place of their own oldest, and never of another's."""
-MAX_NEW_PROPOSAL_BYTES: Final = 1 << 20
+MAX_NEW_PROPOSAL_BYTES: Final = 2 << 20
 PROPOSAL_LIFETIME: Final = timedelta(days=30)
 _log = logging.getLogger(__name__)
 
@@ -36,20 +36,26 @@ def take_proposal(
         return  # the answer to its last signature was lost
     kept = roll.papers.proposals.get(name)
     if kept is not None:
-        merged = merge_proposals(kept.proposal, sent, state)
+        # Only the policy names it: what else was sent is not believed.
+        signed = replace(
+            kept.proposal, root_signatures=sent.root_signatures, policy_signatures=sent.policy_signatures
+        )
+        merged = merge_proposals(kept.proposal, signed, state)
         put(transaction, name, replace(kept, proposal=merged))
         return
 
     if state is None:  # only the coordinator drafts a founding
         raise Refusal("proposal.stale")
-    require(len(canonical_json(sent.to_json())) <= MAX_NEW_PROPOSAL_BYTES, "limit.size")
-    require(_has_root_signature(sent, roll), "proposal.unsigned")
-    check_follows(sent, state)
+    sent = _with_valid_signatures(sent, state)
+    check_follows(sent, state, transaction)
+    require(at < sent.policy.expires, "proposal.expired", expired=sent.policy.expires)
+    size = len(canonical_json(sent.to_json()))
+    require(size <= MAX_NEW_PROPOSAL_BYTES, "proposal.too_large", limit=MAX_NEW_PROPOSAL_BYTES)
     require(sent.policy.log.key == state.policy.log.key or _holds_key(keys, sent), "proposal.log_key")
     own = sorted((each.at, old) for old, each in roll.papers.proposals.items() if each.account == account)
     for _, oldest in own[::-1][MAX_PROPOSALS_PER_CALLER - 1 :]:
         remove(transaction, KeptProposal, oldest)
-    put(transaction, name, KeptProposal(proposal=merge_proposals(None, sent, state), at=at, account=account))
+    put(transaction, name, KeptProposal(proposal=sent, at=at, account=account))
 
 
 def complete_proposals(roll: Roll) -> list[Proposal]:
@@ -78,10 +84,10 @@ def tend_proposals(transaction: Transaction, roll: Roll, *, at: datetime) -> Non
         return
     for name, kept in roll.papers.proposals.items():
         try:
-            check_follows(kept.proposal, roll.state)
+            check_follows(kept.proposal, roll.state, transaction)
             if kept.account is not None:
                 require(at < kept.at + PROPOSAL_LIFETIME, "proposal.stale")
-                require(_has_root_signature(kept.proposal, roll), "proposal.unsigned")
+                _with_valid_signatures(kept.proposal, roll.state)
         except Refusal:
             remove(transaction, KeptProposal, name)
 
@@ -110,17 +116,11 @@ def _tend_founding(transaction: Transaction, roll: Roll, *, at: datetime) -> Non
         put(transaction, draft.policy.digest, KeptProposal(proposal=draft, at=at, drafted_from=source))
 
 
-def _has_root_signature(proposal: Proposal, roll: Roll) -> bool:
-    """Whether a member of the present root has signed either part, with a key that is not blocked."""
-    parts = (
-        (proposal.policy_payload, proposal.policy_signatures),
-        (proposal.root_payload or b"", proposal.root_signatures),
-    )
-    return roll.state is not None and any(
-        not (signer.machine or key.is_passkey or key.id in roll.blocked)
-        for payload, signatures in parts
-        for signer, key in roll.state.root.signers_of(Envelope(payload=payload, signatures=signatures))
-    )
+def _with_valid_signatures(proposal: Proposal, state: LogState) -> Proposal:
+    """Refuse it unless the present root has begun to sign: anybody can sign under a root of their own."""
+    valid = merge_proposals(None, proposal, state)
+    require(bool(valid.root_signatures if valid.root else valid.policy_signatures), "proposal.not_signed")
+    return valid
 
 
 def _holds_key(keys: LogKeys, proposal: Proposal) -> bool:

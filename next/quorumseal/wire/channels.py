@@ -107,12 +107,12 @@ class Channels:
     def _attempt(self, channel: grpc.Channel, method: str, request: bytes, seconds: float) -> bytes:
         metadata = ((CALL_HEADER, str(self._fresh_token())),)
         try:
-            answer: bytes = channel.unary_unary(f"/{SERVICE}/{method}")(request, seconds, metadata)
+            call: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(f"/{SERVICE}/{method}")
+            return call(request, seconds, metadata)
         except grpc.RpcError as error:
             raise _read_error(error) from None
         except ValueError:  # another thread has closed the channel
             raise _NoAnswerError("broken") from None
-        return answer
 
     def _fresh_token(self) -> CallToken:
         at, token = datetime.now(UTC), self._token

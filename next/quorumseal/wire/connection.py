@@ -54,7 +54,7 @@ class Connection:
 
     def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
         wait_seconds = max(0, min(wait_seconds, MAX_WAIT_SECONDS))
-        request = wire.ReadLogRequest(origin=origin, start=start, wait_seconds=wait_seconds)
+        request = wire.ReadLogRequest(origin=origin or "", start=start, wait_seconds=wait_seconds)
         page = self._call(request, wire.ReadLogResponse, CALL_SECONDS + wait_seconds)
         with _reading_answer():
             frontier = at_most(MAX_FRONTIER_HASHES, page.frontier)
@@ -105,7 +105,7 @@ class Connection:
         return found
 
     def get_published(self, request: str | None) -> Published:
-        answer = self._call(wire.GetPublishedRequest(request=request), wire.GetPublishedResponse)
+        answer = self._call(wire.GetPublishedRequest(request=request or ""), wire.GetPublishedResponse)
         with _reading_answer():
             require("/" not in answer.bundle_name, "coordinator.answer")
             return Published(

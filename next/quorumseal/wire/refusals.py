@@ -7,7 +7,6 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
-from quorumseal.cli.refusals import Exit, exit_code_of
 from quorumseal.proofs.strict_json.document import MAX_INTEGER
 from quorumseal.proofs.strict_json.values import instant_text, read_instant
 from quorumseal.refusal import Fact, FormatError, Refusal
@@ -38,11 +37,24 @@ _CODE: Final = re.compile(r"[a-z_]{1,24}\.[a-z_]{1,32}")
 _FACT_NAME: Final = re.compile(r"[a-z_]{1,24}")
 _WORD: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/@+~-]{0,127}")
 """A name, version or digest.  It has no space, so a coordinator puts no sentence or command on a screen."""
-_FAMILIES: Final = frozenset(
-    {"attachment", "caller", "ceremony", "enrolment", "invitation", "limit", "message", "proposal", "request"}
+_FAMILIES: Final = re.compile(
+    r"attachment|block|break_glass|caller|ceremony|cosignature|decision|enrolment|extension|hold|invitation"
+    r"|limit|message|proposal|reminder|report|request|statement"
 )
-"""What a coordinator may refuse.  All else, a fork for one, only the caller's own machine finds out."""
-_CODES: Final = frozenset({"coordinator.defect", "coordinator.founding", "key.blocked", "key.taken"})
+_CODES: Final = frozenset(
+    {
+        "bundle.missing",
+        "coordinator.defect",
+        "coordinator.founding",
+        "key.blocked",
+        "key.taken",
+        "key.unlisted",
+        "policy.expired",
+        "release.unknown",
+        "status.missing",
+    }
+)
+"""What a coordinator may say.  A revocation or a fork only one's own machine finds out."""
 
 
 class CoordinatorRefusal(Refusal):
@@ -77,8 +89,9 @@ def read_refusal(data: bytes) -> CoordinatorRefusal:
 
 
 def may_refuse_with(code: str) -> bool:
-    is_listed = code in _CODES | PASSING_CODES | STOPPING_CODES or code.partition(".")[0] in _FAMILIES
-    return is_listed and exit_code_of(code) is Exit.REFUSED
+    return code in _CODES | PASSING_CODES | STOPPING_CODES or bool(
+        _FAMILIES.fullmatch(code.partition(".")[0])
+    )
 
 
 def _write_fact(fact: Fact) -> wire.Fact:
