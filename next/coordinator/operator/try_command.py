@@ -86,7 +86,7 @@ class _Drill:
     def found(self, product: str) -> None:
         signers = [word for name, role in _ROLES.items() for word in ("--signer", f"{name}={role}")]
         init = ["coordinator", "init", "acme", "--product", product, *signers]
-        self._show("The operator sets up a coordinator, and runs it", init, ["coordinator", "run"])
+        self._show("The operator sets up a coordinator, and runs it", init[:5], ["coordinator", "run"])
         self._finish(
             _OPERATOR, self._start(_OPERATOR, [*init, "--listen", "127.0.0.1:0", "--drill", "--json"])
         )
@@ -157,8 +157,8 @@ class _Drill:
         return self._output(name).read_text(errors="replace")
 
     def _fail(self, name: str) -> NoReturn:
-        self._screen.quote("\n".join(self._said(name).splitlines()[-10:]), max_lines=20)
-        raise ExplainedError("drill.failed", f"The command of {name} failed", "Its last words stand above.")
+        sys.stderr.write(self._said(name))  # our own screens, which are safe to show
+        raise ExplainedError("drill.failed", f"The command of {name} failed", "What it said stands above.")
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:
