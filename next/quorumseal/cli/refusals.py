@@ -31,6 +31,7 @@ _EXITS: Final = {
     "release.revoked_key": Exit.REVOKED,
     "release.held": Exit.REVOKED,
     "release.lapsed": Exit.REVOKED,
+    "release.waiting": Exit.WAITING,
     "release.provisional": Exit.PROVISIONAL,
     "status.missing": Exit.CANNOT_TELL,
     "status.stale": Exit.CANNOT_TELL,

@@ -1,0 +1,181 @@
+# SPDX-License-Identifier: Apache-2.0
+"""From a review to a signed yes: its roles and checks, the question, and what it is given despite."""
+
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from collections.abc import Sequence
+
+from quorumseal.cli.dialogue import add_yes_option, ask, confirm, declined
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Approval, Decision, Rejection, Request, Statement
+from quorumseal.proofs.strict_json.values import check_name
+from quorumseal.record.findings import Finding, write_findings
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import FormatError
+from quorumseal.rules import labels
+from quorumseal.rules.notes import DecisionNotes, RequestNotes, check_notes
+from quorumseal.rules.state import case_of
+from quorumseal.rules.versions import check_quota, check_version
+from quorumseal.terminal.words import count_text, names_text
+from quorumseal.value import Value, replace
+from signer_agent.agent import Agent
+from signer_agent.releases.desk import Desk
+from signer_agent.releases.files import FILES_MISSING
+from signer_agent.releases.review import Review
+from signer_agent.signing.statements import attach, check_draft, now, sign_and_send, sign_draft
+from signer_agent.signing.texts import attach_text, read_text
+
+
+class Consent(Value):
+    """What a signer says beside their yes."""
+
+    yes: bool
+    why: str | None
+    despite: frozenset[str]
+    checks: frozenset[str]
+    roles: frozenset[str]
+    """Without any, all that count."""
+
+    @classmethod
+    def of(cls, arguments: Namespace) -> "Consent":
+        return cls(
+            yes=arguments.yes,
+            why=arguments.why,
+            despite=frozenset(code for each in arguments.despite for code in each.split(",")),
+            checks=frozenset(arguments.check),
+            roles=frozenset(arguments.role),
+        )
+
+
+def add_consent_options(parser: ArgumentParser, *, why: str, needs_why: bool = False) -> None:
+    add = parser.add_argument
+    add("--why", type=read_text, required=needs_why, metavar="TEXT", help=why)
+    add("--check", type=read_name, action="append", default=[], metavar="NAME", help="a check that you made")
+    add(
+        "--role",
+        type=read_name,
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="approve only in this role",
+    )
+    add("--despite", action="append", default=[], metavar="CODES", help="approve despite these warnings")
+    add_yes_option(parser)
+
+
+def read_name(text: str) -> str:
+    try:
+        return check_name(text)
+    except FormatError:
+        raise ArgumentTypeError("a name has only a-z 0-9 . _ -") from None
+
+
+def roles_in_quorum(agent: Agent, request: Request) -> frozenset[str]:
+    policy = agent.state.policy
+    rule = policy.find_rule(request.action, request.product)
+    needed = {need.role for need in rule.quorum} if rule else set()
+    return policy.roles_held(agent.settings.name, agent.listed_key()) & needed
+
+
+def approved_roles(agent: Agent, request: Request) -> frozenset[str]:
+    """Return the roles in which this signer's yes stands, or waits in a parcel."""
+    state, key = agent.state, agent.listed_key()
+    is_logged = bool(agent.history.find(labels.statement(request.digest)))
+    logged = case_of(request.digest, state, agent.history).ceremony.decisions if is_logged else ()
+    said: list[Statement] = [each.decision for each in logged if each.key == key]
+    if agent.is_air_gapped:
+        said += [each.statement for each in agent.journal.unarrived()]
+    own = [each for each in said if isinstance(each, Decision) and each.request == request.digest]
+    if any(isinstance(each, Rejection) for each in own):
+        return frozenset()
+    return frozenset(role for each in own for role in each.roles)
+
+
+def check_may_approve(agent: Agent, draft: Approval, request: Request) -> None:
+    """That a request stands in the log proves only that the coordinator took it."""
+    check_draft(agent, draft, about=request)
+    check_notes(request, RequestNotes)
+    check_version(request, agent.state, agent.history, at=now())
+    if request.action is Action.BREAK_GLASS:
+        check_quota(request.product, agent.state, agent.history, at=now())
+
+
+def draft_approval(agent: Agent, request: Request, consent: Consent) -> Approval:
+    """Return the approval as if all its checks were made, to see whether the rules would take any."""
+    roles = roles_in_quorum(agent, request)
+    if others := consent.roles - roles:
+        reason = f"You cannot approve this for {names_text(sorted(others), 'or')}"
+        raise ExplainedError("usage.arguments", reason, "Leave out --role.")
+    rule, roles = agent.state.policy.find_rule(request.action, request.product), consent.roles or roles
+    needs = (need for need in (rule.quorum if rule else ()) if need.role in roles)
+    return Approval(
+        signer=agent.settings.name,
+        signed_at=now(),
+        request=request.digest,
+        roles=roles,
+        checks=frozenset(check for need in needs for check in need.checks) - request.waivers,
+        notes=DecisionNotes().to_json(),
+    )
+
+
+def state_checks(desk: Desk, draft: Approval, review: Review, consent: Consent) -> Approval:
+    """Return the approval with the checks that were made; refuse if its roles need more."""
+    if missing := sorted(draft.checks - consent.checks - review.passed):
+        reason = f"Nothing was signed: your role must check {names_text(missing)}"
+        command = desk.again(" ".join(f"--check {each}" for each in missing))
+        raise ExplainedError("review.checks", reason, "Once you have done that, say so:", command=command)
+    return replace(draft, checks=draft.checks | consent.checks)
+
+
+def approval_words(drafts: Sequence[Approval]) -> str:
+    """Return ``for security, stating the check scan``."""
+    roles = sorted({role for each in drafts for role in each.roles})
+    checks = sorted({check for each in drafts for check in each.checks})
+    stating = f", stating that you checked {names_text(checks, limit=len(checks))}" if checks else ""
+    return f"for {names_text(roles, limit=len(roles))}{stating}"
+
+
+def despite_words(warnings: Sequence[Finding]) -> str:
+    return f", despite {count_text(len(warnings), 'warning')}" if warnings else ""
+
+
+def obtain_consent(desk: Desk, question: str, warnings: Sequence[Finding], consent: Consent) -> str | None:
+    """Return the reason, once the signer wants to sign what the screen shows."""
+    codes = {each.code for each in warnings}
+    needs_why = consent.why is None and any(each.mark is Mark.ALARM for each in warnings)
+    # At a terminal a yes is enough, but not for files that nobody looked at: that is too easily missed.
+    unnamed = (codes if consent.yes else codes & {FILES_MISSING}) - consent.despite
+    desk.screen.line()
+    if unnamed or (needs_why and consent.yes):
+        raise _warnings_refusal(desk, sorted(unnamed), needs_why=needs_why and consent.yes)
+    desk.screen.line(question)
+    confirm(yes=consent.yes)
+    if not needs_why:
+        return consent.why
+    desk.screen.line("Why is that acceptable? Colleagues and auditors read it.")
+    try:
+        return read_text(ask("> "))
+    except ArgumentTypeError:
+        raise declined() from None
+
+
+def sign_approval(agent: Agent, draft: Approval, review: Review, why: str | None) -> None:
+    findings, reason = attach(write_findings(review.findings)), attach_text(why)
+    notes = DecisionNotes(findings=findings.digest, reason=reason.digest if reason else None)
+    draft, attachments = replace(draft, notes=notes.to_json()), [findings, *filter(None, [reason])]
+    if agent.is_air_gapped and draft.request not in agent.state.open:  # its request travels with it
+        agent.send(sign_draft(agent, replace(draft, signed_at=now()), about=review.request), attachments)
+    else:
+        sign_and_send(agent, draft, attachments, about=review.request)
+
+
+def _warnings_refusal(desk: Desk, unnamed: Sequence[str], *, needs_why: bool) -> ExplainedError:
+    options = [f"--despite {','.join(unnamed)}"] if unnamed else []
+    command = desk.again(" ".join([*options, "--why TEXT"] if needs_why else options))
+    if FILES_MISSING in unnamed:
+        reason = "Nothing was signed: this machine has not seen all the files"
+        next_step = "Name them, or their folder. To approve without them:"
+    else:
+        reason = "Nothing was signed: --yes overrides no warning"
+        next_step = "To approve anyway, name them, and say why:" if needs_why else "To approve anyway:"
+    return ExplainedError("review.warnings", reason, next_step, command=command)

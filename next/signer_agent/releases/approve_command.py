@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal approve``."""
+
+from argparse import ArgumentParser, Namespace
+from typing import Final
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.terminal.record_screen import draw_review
+from quorumseal.value import plain
+from signer_agent.agent import add_agent_options
+from signer_agent.releases.approval import (
+    Consent,
+    add_consent_options,
+    approval_words,
+    approved_roles,
+    check_may_approve,
+    despite_words,
+    draft_approval,
+    obtain_consent,
+    sign_approval,
+    state_checks,
+)
+from signer_agent.releases.desk import Desk, open_desk
+from signer_agent.releases.files import Sources, add_file_options, check_approvable
+from signer_agent.releases.last_seen import check_is_last_shown, forget_shown, remember_shown
+from signer_agent.releases.release_argument import Release, add_request_option, parse_release, subject_words
+from signer_agent.releases.review import private_folder, review_case
+
+ABOUT: Final = """\
+Hash your own copies of a release's files, show what is asked, and sign your
+yes. Files that you do not name are looked for in the folder "artifacts" of
+your settings, then in the present one.
+
+  quorumseal approve widget@1.0 widget.tar.gz
+  quorumseal approve --again     all that must be approved afresh"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("release", nargs="?", metavar="RELEASE", help="PRODUCT@VERSION")
+    add_file_options(parser)
+    parser.add_argument("--again", action="store_true", help="approve all that a revoked key made void")
+    add_request_option(parser)
+    add_consent_options(parser, why="what colleagues and auditors should know")
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    consent, words = Consent.of(arguments), [*filter(None, [arguments.release]), *arguments.files]
+    if arguments.again and arguments.request is not None:
+        raise ExplainedError("usage.arguments", "--again means many requests", "Leave out --request.")
+    release = None if arguments.again else parse_release(words.pop(0) if words else "")
+    sources = Sources(paths=tuple(words), download=arguments.download, may_ask=not consent.yes)
+    with open_desk(arguments) as desk, private_folder() as folder:
+        if release is not None:
+            return _approve(desk, release, arguments.request, sources, consent, folder)
+        from signer_agent.releases.reapproval import approve_again
+
+        return approve_again(desk, sources, consent, folder)
+
+
+def _approve(
+    desk: Desk, release: Release, prefix: str | None, sources: Sources, consent: Consent, folder: str
+) -> int:
+    agent, case = desk.agent, desk.choose(release, prefix)
+    request, subject = case.request, subject_words(case.request)
+    approved = approved_roles(agent, request)
+    if approved and consent.roles <= approved and (case.ending is None or case.is_committed):
+        return desk.conclude(release, f"You have already approved {subject}.")
+    desk.check_open(case)
+    draft = draft_approval(agent, request, consent)
+    check_may_approve(agent, draft, request)
+    if consent.yes and prefix is None:
+        check_is_last_shown(desk, request)
+
+    review = review_case(agent, case, sources, folder)
+    draw_review(desk.screen, desk.record(release), desk.viewer, request.digest, review.findings)
+    remember_shown(desk, request)
+    check_approvable(review.files, desk.command(f"reject {release.word} --why TEXT"))
+    draft, despite = state_checks(desk, draft, review, consent), despite_words(review.warnings)
+    why = obtain_consent(
+        desk, f"Approve {subject} {approval_words([draft])}{despite}?", review.warnings, consent
+    )
+
+    sign_approval(agent, draft, review, why)
+    forget_shown(desk, request)
+    return desk.conclude(release, f"You approved {subject}{despite}.", {"findings": plain(review.findings)})

@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal break-glass``."""
+
+from argparse import ArgumentParser, Namespace
+from typing import Final
+
+from quorumseal.kernel.policy import Action
+from signer_agent.releases.release_argument import add_release_argument
+from signer_agent.releases.request import add_request_options
+from signer_agent.releases.start_command import add_release_options, request_release
+
+ABOUT: Final = """\
+Release with fewer people, for a limited time. Others can veto it for some
+minutes. Afterwards: report, and have it ratified with start.
+
+  quorumseal break-glass widget@1.0.1 widget.tar.gz --why 'Logins fail.'"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser)
+    add_release_options(parser)
+    add_request_options(parser, why="why it cannot wait", needs_why=True)
+
+
+def run(arguments: Namespace) -> int:
+    return request_release(arguments, Action.BREAK_GLASS)

@@ -1,0 +1,37 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal cancel``."""
+
+from argparse import ArgumentParser, Namespace
+from typing import Final
+
+from quorumseal.cli.dialogue import add_yes_option
+from quorumseal.cli.refusals import ExplainedError
+from signer_agent.agent import add_agent_options
+from signer_agent.releases.desk import open_desk
+from signer_agent.releases.rejection import reject
+from signer_agent.releases.release_argument import add_release_argument, add_request_option, request_option
+from signer_agent.signing.texts import read_text
+
+ABOUT: Final = """\
+Take back a request of yours, or one that a machine made in your name.
+
+  quorumseal cancel widget@1.0"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser)
+    parser.add_argument("--why", type=read_text, metavar="TEXT", help="for all to read")
+    add_request_option(parser)
+    add_yes_option(parser)
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    with open_desk(arguments) as desk:
+        case = desk.choose(arguments.release, arguments.request, prefer_own=True)
+        if desk.name not in case.request.requesters:
+            desk.check_open(case)
+            reason = f"{case.request.signer} asked for {arguments.release}, so you cannot cancel it"
+            command = desk.command(f"reject {case.release} {request_option(case.request)} --why TEXT")
+            raise ExplainedError("request.not_yours", reason, "To say no:", command=command)
+        return reject(desk, case, arguments.why, yes=arguments.yes)

@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""From ``3bd`` to the instants that a request signs."""
+
+from argparse import ArgumentParser, ArgumentTypeError
+from datetime import UTC, datetime, timedelta, tzinfo
+from typing import Final
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.policy import Rule
+from quorumseal.kernel.statements import MAX_OPEN_TIME
+from quorumseal.refusal import FormatError
+from quorumseal.rules.calendar import Span, add_span, read_span
+from quorumseal.rules.terms import Terms
+
+MIN_ROOM: Final = timedelta(days=7)
+"""For each extension, and once more for a witness to come: after the expiry, none helps."""
+
+
+def add_deadline_option(parser: ArgumentParser, about: str, *, required: bool = False) -> None:
+    about += ", such as 12h, 2d or 3bd (business days)"
+    parser.add_argument("--deadline", type=_read_span, required=required, metavar="TIME", help=about)
+
+
+def end_of(span: Span, start: datetime, terms: Terms) -> datetime:
+    zone = UTC if isinstance(span, timedelta) else _load_zone(terms.calendar.zone)
+    return add_span(start, span, terms.calendar, zone)
+
+
+def plan_times(
+    span: Span | None, rule: Rule | None, terms: Terms, *, at: datetime
+) -> tuple[datetime, datetime]:
+    """Return the deadline and the expiry.  Only the expiry binds a dishonest coordinator, so it is near."""
+    latest = at + (rule.lasts if rule and rule.lasts else MAX_OPEN_TIME)
+    deadline = min(end_of(terms.deadline, at, terms), latest) if span is None else end_of(span, at, terms)
+    room = min(terms.max_extensions + 1, MAX_OPEN_TIME.days) * max(deadline - at, MIN_ROOM)
+    return deadline, min(deadline + room, latest)
+
+
+def _load_zone(name: str) -> tzinfo:
+    if name == "UTC":
+        return UTC
+    from zoneinfo import ZoneInfo
+
+    try:
+        return ZoneInfo(name)
+    except (LookupError, ValueError, OSError):
+        reason = f"This machine does not know the time zone {name}"
+        raise ExplainedError("usage.zone", reason, "Install tzdata, or say --deadline 3d.") from None
+
+
+def _read_span(text: str) -> Span:
+    try:
+        return read_span(text)
+    except FormatError as error:
+        raise ArgumentTypeError(str(error.facts["detail"])) from None

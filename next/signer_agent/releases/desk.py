@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An agent, and whoever sits before it: what they typed, and where their answers go."""
+
+import sys
+from argparse import Namespace
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from typing import Final
+
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.record.marks import Mark
+from quorumseal.record.record import Record
+from quorumseal.rules.cases import Case, Ending, cases_of
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.record_screen import draw_next, draw_verdict
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.verdict_line import Viewer, request_line
+from quorumseal.value import plain
+from signer_agent.agent import Agent, open_agent
+from signer_agent.releases.release_argument import Release, named_by, only_one
+
+_ENDED_CODES: Final = {
+    Ending.COMMITTED: "request.already_approved",
+    Ending.REJECTED: "ceremony.vetoed",
+    Ending.CANCELLED: "ceremony.cancelled",
+    Ending.EXPIRED: "ceremony.expired",
+    Ending.SUPERSEDED: "ceremony.superseded",
+    Ending.VOID: "ceremony.void",
+}
+
+
+class Desk:
+    """What all commands about releases share."""
+
+    def __init__(self, agent: Agent, arguments: Namespace) -> None:
+        self.agent, self.name = agent, agent.settings.name
+        self.as_json: bool = arguments.json
+        self.screen = Screen(sys.stderr if self.as_json else sys.stdout)
+        self._typed: tuple[str, ...] = arguments.typed
+        self._out: str | None = arguments.out
+        parcels = "".join(
+            f" {option} {as_word(path)}"
+            for option, path in (("--from", arguments.source), ("--out", self._out))
+            if path
+        )
+        self.viewer = Viewer(name=self.name, options=agent.home.option + parcels)
+
+    @property
+    def is_current(self) -> bool:
+        """Whether the coordinator has just said that the replica has all."""
+        return self.agent.stale is None and not self.agent.is_air_gapped
+
+    def command(self, words: str) -> str:
+        return f"quorumseal {words}{self.viewer.options}"
+
+    def again(self, options: str) -> str:
+        """Return the command that was typed, with more options."""
+        end = self._typed.index("--") if "--" in self._typed else len(self._typed)
+        words = [*map(as_word, self._typed)]
+        return " ".join(["quorumseal", *words[:end], options, *words[end:]])
+
+    def cases(self, release: Release) -> list[Case]:
+        """Return all requests about a release, the oldest first; refuse if there is none."""
+        if cases := cases_of(self.agent.history, *release):
+            return cases
+        reason = f"Nobody has asked for {release}"
+        raise ExplainedError("release.unknown", reason, "See what there is:", command=self.command("list"))
+
+    def choose(self, release: Release, prefix: str | None, *, prefer_own: bool = False) -> Case:
+        """Return the request that is named, or the only one that is open, or the last of those that ended."""
+        cases = self.cases(release)
+        if prefix is not None:
+            return named_by(cases, prefix)
+        still_open = [each for each in cases if each.ending is None]
+        if not still_open:
+            return max(cases, key=lambda each: each.chain[-1].position)
+        own = [each for each in still_open if prefer_own and self.name in each.request.requesters]
+        return only_one(own or still_open)
+
+    def check_open(self, case: Case) -> None:
+        if case.ending is not None:
+            release = Release.of(case.request)
+            record = self.record(release)
+            _, ended = request_line(record, record.request(case.request.digest), self.viewer)
+            show = self.command(f"show {release.word}")
+            reason = f"{ended}, so nothing was signed"
+            raise ExplainedError(_ENDED_CODES[case.ending], reason, "See how it stands:", command=show)
+
+    def record(self, release: Release) -> Record:
+        return self.agent.record(*release)
+
+    def conclude(self, release: Release, done: str, more: Mapping[str, object] | None = None) -> int:
+        """Say what was signed, and how the release stands now."""
+        is_known = bool(cases_of(self.agent.history, *release))
+        record = self.record(release) if is_known else None
+        if self.as_json:
+            print_json({"done": True, "record": plain(record), **(more or {})})
+            return Exit.DONE
+        self.screen.say(Mark.PROVED, done)
+        if not self.tell_of_parcel() and record is not None:
+            draw_verdict(self.screen, record, self.viewer)
+            draw_next(self.screen, record, self.viewer)
+        return Exit.DONE
+
+    def tell_of_parcel(self) -> bool:
+        """If what was signed lies in a parcel, say how it goes on."""
+        if self._out is not None:
+            self.screen.command("It counts once it is sent:", f"quorumseal submit {as_word(self._out)}")
+        return self._out is not None
+
+
+@contextmanager
+def open_desk(arguments: Namespace, *, needs_coordinator: bool = True) -> Iterator[Desk]:
+    """Yield a desk whose replica is up to date; if it need not be, a warning says when it is not."""
+    with open_agent(arguments) as agent:
+        if needs_coordinator:
+            agent.sync()
+        else:
+            agent.sync_if_possible()
+        yield Desk(agent, arguments)

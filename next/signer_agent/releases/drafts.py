@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""From what somebody typed to a request."""
+
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.documents import Subject
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import MAX_ARTIFACTS, Request
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.calendar import Span
+from quorumseal.rules.notes import Evidence, RequestNotes, attachments_of, find_notes
+from quorumseal.rules.standing import applying_to
+from quorumseal.rules.state import revocations_of
+from quorumseal.value import Value, field, replace
+from signer_agent.agent import Agent
+from signer_agent.releases.deadlines import end_of, plan_times
+from signer_agent.releases.release_argument import Release
+from signer_agent.signing.statements import attach, with_digest
+from signer_agent.signing.texts import attach_text
+
+MAX_READING_TIME: Final = timedelta(minutes=10)
+
+
+class Wish(Value):
+    """What somebody wants to ask for.  The same wish gives another request each time: by dates and salts."""
+
+    action: Action
+    release: Release
+    artifacts: tuple[Subject, ...]
+    deadline: Span | None = None
+    why: str | None = None
+    evidence: Mapping[str, bytes] = field(default_factory=dict)
+    download: str | None = None
+    supersede: bool = False
+    waivers: frozenset[str] = frozenset()
+    lift: bool = False
+    on_behalf_of: str | None = None
+
+
+class Draft(Value):
+    """A request, and what travels with it."""
+
+    request: Request
+    attachments: tuple[Attachment, ...]
+
+
+def draft_request(agent: Agent, wish: Wish, *, at: datetime) -> Draft:
+    if len(wish.artifacts) > MAX_ARTIFACTS:
+        too_many = f"A release has at most {MAX_ARTIFACTS:,} files"
+        raise ExplainedError("usage.arguments", too_many, "Pack them into an archive.")
+    state, (product, version) = agent.state, wish.release
+    deadline, expires = plan_times(
+        wish.deadline, state.policy.find_rule(wish.action, product), state.terms, at=at
+    )
+    request = Request(
+        signer=agent.settings.name,
+        signed_at=at,
+        policy=state.policy.digest,
+        action=wish.action,
+        product=product,
+        version=version,
+        artifacts=wish.artifacts,
+        expires=expires,
+        waivers=wish.waivers,
+        lifts=frozenset(),
+        on_behalf_of=wish.on_behalf_of,
+    )
+    reason, evidence = attach_text(wish.why), {name: attach(data) for name, data in wish.evidence.items()}
+    earlier = _own_requests(agent, request) if wish.supersede else []
+    notes = RequestNotes(
+        deadline=deadline,
+        supersedes=earlier[-1].digest if earlier else None,
+        reason=reason.digest if reason else None,
+        download=wish.download,
+        evidence=tuple(Evidence(name=name, attachment=each.digest) for name, each in evidence.items()),
+    )
+    request = replace(
+        request, notes=notes.to_json(), lifts=_lifts(agent, request, at) if wish.lift else request.lifts
+    )
+    return Draft(request=with_digest(request), attachments=(*filter(None, [reason]), *evidence.values()))
+
+
+def find_same_request(agent: Agent, wish: Wish, draft: Request) -> Request | None:
+    """Return the open request that this very command has made before."""
+    for each in _own_requests(agent, draft):
+        notes, attached = find_notes(each, RequestNotes), agent.attachments(attachments_of(each))
+        if notes is None or attached.keys() != attachments_of(each):
+            continue
+        why = attached[notes.reason].content.decode(errors="replace") if notes.reason else None
+        evidence = {named.name: attached[named.attachment].content for named in notes.evidence}
+        said = set(each.artifacts), each.waivers, each.lifts, notes.download, why, evidence
+        if said == (
+            set(draft.artifacts),
+            draft.waivers,
+            draft.lifts,
+            wish.download,
+            wish.why,
+            wish.evidence,
+        ) and (wish.deadline is None or _has_deadline(agent, each, notes, wish.deadline)):
+            return each
+    return None
+
+
+def _has_deadline(agent: Agent, request: Request, notes: RequestNotes, span: Span) -> bool:
+    """A request is dated once its signer has read the screen, so its span began a little earlier."""
+    times = (request.signed_at - MAX_READING_TIME, request.signed_at)
+    earliest, latest = (end_of(span, each, agent.state.terms) for each in times)
+    return earliest <= notes.deadline <= latest
+
+
+def _own_requests(agent: Agent, draft: Request) -> list[Request]:
+    """Return this signer's open requests for the same thing, and those that are on their way."""
+    sent = [each.request for each in agent.state.open.values()]
+    kept = [each.statement for each in agent.journal.unarrived() if isinstance(each.statement, Request)]
+    return [each for each in (*sent, *kept) if _topic(each) == _topic(draft)]
+
+
+def _topic(request: Request) -> tuple[str | None, ...]:
+    return request.signer, request.on_behalf_of, request.policy, request.action, *Release.of(request)
+
+
+def _lifts(agent: Agent, request: Request, at: datetime) -> frozenset[str]:
+    known = revocations_of(agent.state, agent.history, request.product)
+    if applying := applying_to(request, known, at=at):
+        return frozenset(each.commit for each in applying)
+    reason = f"No revocation or hold applies to {Release.of(request)} or its files"
+    raise ExplainedError("usage.arguments", reason, "Leave out --lift.")

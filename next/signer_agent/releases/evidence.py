@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Files that a requester attaches, such as test reports."""
+
+import os
+from collections.abc import Mapping, Sequence
+
+from quorumseal.artifacts.digests import FoundFile, find_files
+from quorumseal.cli.files import open_plain_file
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.proofs.strict_json.values import check_artifact_name
+from quorumseal.refusal import FormatError
+from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES
+from quorumseal.terminal.foreign_text import as_word
+
+
+def name_files(paths: Sequence[str]) -> dict[str, FoundFile]:
+    """Return files by the names that others get: the path in a folder that is named, or the last part."""
+    named: dict[str, FoundFile] = {}
+    for file in find_files(paths):
+        name = file.name_in_folder or os.path.basename(file.path)
+        try:
+            check_artifact_name(name).encode()
+        except (FormatError, UnicodeError):
+            reason = f"{as_word(file.path)} has a name that other systems cannot use"
+            raise ExplainedError("usage.file", reason, "Rename it.") from None
+        if named.setdefault(name, file) is not file:
+            reason = f"{as_word(named[name].path)} and {as_word(file.path)} would have the same name"
+            raise ExplainedError("usage.file", reason, "Name the folder that holds both, or rename one.")
+    return named
+
+
+def gather_evidence(paths: Sequence[str]) -> dict[str, bytes]:
+    """No link is followed: a build could put one to a key in the place of its report."""
+    evidence, room = {}, MAX_ATTACHED_BYTES - MAX_TEXT_BYTES  # the reason and the salts count, too
+    for name, found in name_files(paths).items():
+        with open_plain_file(found.path, follow_link=False) as file:
+            evidence[name] = file.read(min(found.size, room) + 1)
+        room -= len(evidence[name])
+        if room < 0:
+            reason = f"The evidence has more than {MAX_ATTACHED_BYTES >> 20} MiB"
+            raise ExplainedError("usage.file", reason, "Attach less.")
+    return evidence
+
+
+def save_evidence(evidence: Mapping[str, bytes], folder: str) -> None:
+    """The requester chose the names.  So they go into a new folder, and none is hidden, like ``.git``."""
+    try:
+        os.mkdir(folder, mode=0o700)
+        for number, (name, data) in enumerate(evidence.items(), start=1):
+            plain_name = "".join(each if each.isalnum() or each in ".-" else "_" for each in name[-60:])
+            with open(os.path.join(folder, f"{number}-{plain_name}"), "xb") as file:
+                file.write(data)
+    except OSError as error:
+        reason = f"The evidence cannot be saved in {as_word(folder)}: {error.strerror}"
+        raise ExplainedError("usage.file", reason, "Name a folder that is not there yet.") from None

@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal extend``."""
+
+from argparse import ArgumentParser, Namespace
+from typing import Final
+
+from quorumseal.cli.dialogue import add_yes_option, confirm
+from quorumseal.record.marks import Mark
+from quorumseal.rules.notes import Extension
+from quorumseal.terminal.times import time_text
+from signer_agent.agent import add_agent_options
+from signer_agent.releases.deadlines import add_deadline_option, end_of
+from signer_agent.releases.desk import open_desk
+from signer_agent.releases.release_argument import add_release_argument, add_request_option, subject_words
+from signer_agent.signing.statements import check_draft, now, sign_and_send
+
+ABOUT: Final = """\
+Give a request of yours more time, counted from its present deadline.
+
+  quorumseal extend widget@1.0 --deadline 2bd"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser)
+    add_deadline_option(parser, "how much later", required=True)
+    add_request_option(parser)
+    add_yes_option(parser)
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    with open_desk(arguments) as desk:
+        case = desk.choose(arguments.release, arguments.request, prefer_own=True)
+        desk.check_open(case)
+        deadline = end_of(arguments.deadline, case.deadline, desk.agent.state.terms)
+        draft = Extension(signer=desk.name, signed_at=now(), request=case.request.digest, deadline=deadline)
+        check_draft(desk.agent, draft)
+        subject, later = subject_words(case.request), time_text(deadline)
+        desk.screen.say(Mark.WAITING, f"The deadline for {subject} is {time_text(case.deadline)}.")
+        desk.screen.line(f"Move it to {later}?")
+        confirm(yes=arguments.yes)
+        sign_and_send(desk.agent, draft)
+        return desk.conclude(arguments.release, f"You moved the deadline to {later}.")

@@ -1,0 +1,163 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal fetch``."""
+
+import os
+from argparse import ArgumentParser, Namespace
+from collections.abc import Mapping
+from typing import Final
+
+from quorumseal.cli.files import replace_file
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.kernel.policy import Action
+from quorumseal.record.marks import Mark
+from quorumseal.record.record import State
+from quorumseal.rules.cases import Case
+from quorumseal.rules.publication import bundle_name
+from quorumseal.rules.standing import Condition, standing_of
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import print_json
+from quorumseal.terminal.times import time_text
+from quorumseal.terminal.verdict_line import verdict_line
+from quorumseal.value import plain
+from signer_agent.agent import add_agent_options, open_agent
+from signer_agent.parcels import write_copy
+from signer_agent.releases.desk import Desk
+from signer_agent.releases.past import released_as
+from signer_agent.releases.published import fetch_published
+from signer_agent.releases.release_argument import Release, add_release_argument
+from signer_agent.signing.statements import now
+
+ABOUT: Final = """\
+Get what consumers need beside a release's files: its bundle, and the status
+file. Both are verified before they are written.
+
+  quorumseal fetch widget@1.0 --to dist
+  quorumseal fetch --status          only the status file, after a revocation
+  quorumseal fetch --log FILE        for an air-gapped signer, or an auditor"""
+
+STATUS_NAME: Final = "status.json"
+_MAX_NAMED_FILES: Final = 3
+_CODES: Final = {
+    State.WAITING: "release.waiting",
+    State.APPROVED: "release.waiting",
+    State.REJECTED: "ceremony.vetoed",
+    State.CANCELLED: "ceremony.cancelled",
+    State.EXPIRED: "ceremony.expired",
+    State.HELD: "release.held",
+    State.REVOKED: "release.revoked",
+    State.LAPSED: "release.lapsed",
+}
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser, optional=True)
+    parser.add_argument("--to", default="", metavar="DIR", help="the folder to write in (default: this one)")
+    parser.add_argument("--status", action="store_true", help="get only the status file")
+    parser.add_argument("--log", metavar="FILE", help="write this machine's copy of the log")
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    if (arguments.release is not None) + arguments.status + (arguments.log is not None) != 1:
+        raise ExplainedError(
+            "usage.arguments", "Say what to fetch", "Name one of: a release, --status, --log FILE."
+        )
+    with open_agent(arguments) as agent:
+        desk = Desk(agent, arguments)
+        if arguments.log is not None:
+            _fetch_log(desk, os.path.join(arguments.to, arguments.log))
+        else:
+            agent.sync()
+            if arguments.status:
+                _fetch_status(desk, arguments.to)
+            else:
+                _fetch_release(desk, arguments.release, arguments.to)
+    return Exit.DONE
+
+
+def _fetch_log(desk: Desk, path: str) -> None:
+    write_copy(desk.agent, path)
+    state = desk.agent.state
+    if desk.as_json:
+        print_json({"done": True, "log": path, "entries": state.size, "current": desk.is_current})
+        return
+    desk.screen.say(Mark.PROVED, f"{as_word(path)} has the log up to {time_text(state.ledger.at)}.")
+    desk.screen.command(
+        "On an air-gapped machine:", f"quorumseal list --from {as_word(os.path.basename(path))}"
+    )
+
+
+def _fetch_status(desk: Desk, folder: str) -> None:
+    published, status = fetch_published(desk.agent, None)
+    [path] = _write(folder, {STATUS_NAME: published.status})
+    if desk.as_json:
+        print_json({"done": True, "status": path})
+        return
+    desk.screen.say(Mark.PROVED, f"{as_word(path)} is the status as of {time_text(status.as_of)}.")
+    desk.screen.add("Put it where consumers get your releases.")
+
+
+def _fetch_release(desk: Desk, release: Release, folder: str) -> None:
+    case = _find_standing(desk, release)
+    published, _ = fetch_published(desk.agent, case)
+    # The status first, and the name is ours: a bundle never lies there with an older status.
+    status, bundle = _write(folder, {STATUS_NAME: published.status, bundle_name(case): published.bundle})
+    record, (has_files, command) = desk.record(release), _verify_command(desk, case, folder, bundle, status)
+    if desk.as_json:
+        print_json(
+            {"done": True, "record": plain(record), "bundle": bundle, "status": status, "verify": command}
+        )
+        return
+    desk.screen.say(Mark.PROVED, f"Fetched and verified {as_word(bundle)} and {as_word(status)}.")
+    if (verdict := verdict_line(record, desk.viewer))[0] is not Mark.PROVED:
+        desk.screen.say(*verdict)
+    desk.screen.add("Give both to consumers, beside the files.")
+    desk.screen.line()
+    desk.screen.command("Check as they will:" if has_files else "With the files beside them, check:", command)
+
+
+def _find_standing(desk: Desk, release: Release) -> Case:
+    """Return a release that verifies, or else a break-glass."""
+    agent, record = desk.agent, desk.record(release)
+    for wanted in (Condition.GOOD, Condition.PROVISIONAL):
+        for case in reversed(released_as(agent.history, release)):
+            if standing_of(case, agent.state, agent.history, at=now()).condition is wanted:
+                return case
+    code = _CODES.get(record.verdict.state, "bundle.missing")
+    label, words = "See how it stands:", f"show {release.word}"
+    if code == "release.waiting":
+        label, words = "Wait for it:", f"wait {release.word}"
+    elif code in ("release.held", "release.revoked"):
+        label, words = "Consumers learn that from the status file:", "fetch --status"
+    reason = f"Nothing was written: {verdict_line(record, desk.viewer)[1]}"
+    raise ExplainedError(code, reason, label, command=desk.command(words))
+
+
+def _write(folder: str, files: Mapping[str, bytes]) -> list[str]:
+    try:
+        os.makedirs(folder or os.curdir, exist_ok=True)
+    except OSError as error:
+        reason = f"{as_word(folder)} cannot be made: {error.strerror}"
+        raise ExplainedError("usage.file", reason, "Name another folder with --to.") from None
+    paths = [os.path.join(folder, name) for name in files]
+    for path, data in zip(paths, files.values(), strict=True):
+        replace_file(path, data)
+    return paths
+
+
+def _verify_command(desk: Desk, case: Case, folder: str, bundle: str, status: str) -> tuple[bool, str]:
+    """Return whether this machine has files of the release, and the command that verifies them."""
+    agent, names = desk.agent, [each.name for each in case.request.artifacts if each.uri is None]
+    places = [folder, "", *([str(agent.settings.artifacts)] if agent.settings.artifacts else [])]
+    candidates = ([os.path.join(place, name) for name in names] for place in places)
+    found = next(filter(None, ([*filter(os.path.isfile, each)] for each in candidates)), [])
+    paths = (found or [os.path.join(folder, name) for name in names])[:_MAX_NAMED_FILES]
+    words = [os.path.join(os.curdir, each) if each.startswith("-") else each for each in paths]
+    words += ["--trust", str(agent.home.trust_file), "--version", case.request.version]
+    if os.path.abspath(os.path.dirname(paths[0])) != os.path.abspath(folder) or agent.trust.status_url:
+        words += ["--bundle", bundle, "--status", status]
+    if case.request.action is Action.BREAK_GLASS:
+        words.append("--allow-break-glass")
+    if agent.state.terms.drill:
+        words.append("--allow-drill")
+    return bool(found), " ".join(["quorumseal verify", *map(as_word, words)])

@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal list``."""
+
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from collections.abc import Sequence
+from typing import Final
+
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.record.marks import Mark
+from quorumseal.record.record import Record
+from quorumseal.rules.cases import newest_releases
+from quorumseal.rules.turns import tally_of
+from quorumseal.terminal.record_screen import draw_list
+from quorumseal.terminal.screen import print_json
+from quorumseal.terminal.words import count_text
+from quorumseal.value import plain
+from signer_agent.agent import add_agent_options
+from signer_agent.releases.approval import read_name
+from signer_agent.releases.desk import Desk, open_desk
+from signer_agent.releases.release_argument import Release
+
+ABOUT: Final = """\
+List releases: those that wait for you, those that wait for others, and then
+the newest. Without the coordinator, it shows what this machine knows."""
+
+_USUAL_LIMIT: Final = 15
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("product", type=read_name, nargs="?", metavar="PRODUCT", help="only its releases")
+    parser.add_argument("--limit", type=_read_limit, default=_USUAL_LIMIT, metavar="N", help="how many")
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    with open_desk(arguments, needs_coordinator=False) as desk:
+        releases = _order_releases(desk, arguments.product, arguments.limit + 1)
+        records = [desk.record(each) for each in releases[: arguments.limit]]
+        records.sort(key=lambda each: not each.awaits(desk.name))
+        has_more = len(releases) > len(records)
+        if desk.as_json:
+            print_json({"releases": plain(records), "more": has_more, "current": desk.is_current})
+        else:
+            _draw(desk, records, has_more=has_more)
+    return Exit.DONE
+
+
+def _order_releases(desk: Desk, product: str | None, count: int) -> list[Release]:
+    """Its cost follows what is open and what is shown, never the length of the log."""
+    state = desk.agent.state
+    newest = newest_releases(desk.agent.history, count, product=product)
+    if product and not newest and not any(product in rule.products for rule in state.policy.rules):
+        command = desk.command("policy show")
+        raise ExplainedError(
+            "usage.arguments", f"There is no product {product}", "See which:", command=command
+        )
+    waiting = [each for each in state.open.values() if product in (None, each.request.product)]
+    waiting.sort(
+        key=lambda case: (
+            not any(desk.name in each.awaited for each in tally_of(case.ceremony, state.blocked).seats),
+            case.request.action.releases and not case.request.action.is_temporary,  # emergencies first
+            case.deadline,
+        )
+    )
+    releases = [*(Release.of(each.request) for each in waiting), *(Release(*each[1:]) for each in newest)]
+    return list(dict.fromkeys(releases))
+
+
+def _draw(desk: Desk, records: Sequence[Record], *, has_more: bool) -> None:
+    screen, mine = desk.screen, [each for each in records if each.awaits(desk.name)]
+    if mine:
+        screen.say(Mark.WAITING, f"{count_text(len(mine), 'release waits', 'releases wait')} for you.")
+    else:
+        screen.say(Mark.FACT, "Nothing waits for you." if records else "Nobody has asked for a release yet.")
+    if not records:
+        return
+    screen.line()
+    draw_list(screen, records, desk.viewer)
+    screen.line()
+    if has_more:
+        screen.line("There are more: --limit says how many to list.")
+    label, verb = ("Look at the first:", "review") if mine else ("More about one:", "show")
+    screen.command(label, desk.command(f"{verb} {records[0].product}@{records[0].version}"))
+
+
+def _read_limit(text: str) -> int:
+    if not (text.isascii() and text.isdigit() and 0 < len(text) < 10 and int(text)):
+        raise ArgumentTypeError("write a number from 1 on")
+    return int(text)

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A bundle and a status file from the coordinator, believed only as far as the replica agrees."""
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.entries import Outcome
+from quorumseal.kernel.files import File
+from quorumseal.kernel.status import VerifiedStatus, open_status
+from quorumseal.kernel.verifier import Question, verify
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules import labels
+from quorumseal.rules.cases import Case
+from quorumseal.rules.history import History
+from quorumseal.rules.state import LogState, revocations_of
+from quorumseal.value import replace
+from quorumseal.wire.link import Published
+from signer_agent.agent import Agent
+from signer_agent.signing.statements import now
+
+
+def fetch_published(agent: Agent, case: Case | None) -> tuple[Published, VerifiedStatus]:
+    """Return the status file, and the bundle of a case that stands."""
+    known = agent.state
+    published = agent.link.get_published(case.request.digest if case else None)
+    since = agent.sync()  # the status may be newer than what was known, but must be of this very log
+    try:
+        status = open_status(published.status, agent.trust)
+        check_status(status, known, since, agent.history)
+        if case is not None:
+            _check_bundle(agent, published.bundle, case, status)
+    except Refusal as refusal:
+        reason = f"What the coordinator sent does not hold ({refusal.code}), so nothing was written"
+        code = refusal.code if refusal.code in ("status.stale", "policy.expired") else "coordinator.answer"
+        raise ExplainedError(code, reason, "Try again; if it stays so, tell its operator.") from None
+    return published, status
+
+
+def check_status(status: VerifiedStatus, known: LogState, since: LogState, history: History) -> None:
+    """Refuse a status that says less than was known before it was asked for, or what the log does not."""
+    head = status.heads[-1]
+    is_own = head in since.inherited.places or bool(history.find(labels.head(head)))
+    require(is_own and status.policy.digest in since.policy.lineage, "log.fork")
+    for witnessed in history.find(labels.STATUSES, newest=1, before=known.witnessing.witnessed_status + 1):
+        is_as_new = witnessed.entry.policy in status.policy.lineage
+        require(is_as_new and any(map(witnessed.entry.holds_head, status.heads)), "status.stale")
+    if status.policy.digest == known.policy.digest:  # then it can prove those that no witness has seen
+        require(
+            set(filter(_is_running, revocations_of(known, history))) <= status.revocations, "status.stale"
+        )
+
+
+def _is_running(outcome: Outcome) -> bool:
+    return outcome.revocation is not None and outcome.revocation.holds_at(now())
+
+
+def _check_bundle(agent: Agent, bundle: bytes, case: Case, status: VerifiedStatus) -> None:
+    request = case.request
+    files = tuple(
+        File(path=each.name, sha256=each.digest.sha256) for each in request.artifacts if not each.uri
+    )
+    question = Question(files=files, product=request.product, version=request.version, allow_break_glass=True)
+    release = verify(bundle, replace(agent.trust, status_url=None), question, status=status, at=now())
+    require(release.commit.entry == case.chain[-1].entry, "log.fork")

@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal reject``."""
+
+from argparse import ArgumentParser, Namespace
+from typing import Final
+
+from quorumseal.cli.dialogue import add_yes_option
+from signer_agent.agent import add_agent_options
+from signer_agent.releases.desk import open_desk
+from signer_agent.releases.rejection import reject
+from signer_agent.releases.release_argument import add_release_argument, add_request_option
+from signer_agent.signing.texts import read_text
+
+ABOUT: Final = """\
+Sign your no. It is final, and takes back a yes of yours. If your role has a
+veto, it ends the request: also a break-glass that has its approvals.
+
+  quorumseal reject widget@1.0 --why 'The migration loses rows.'"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser)
+    parser.add_argument("--why", type=read_text, required=True, metavar="TEXT", help="for all to read")
+    add_request_option(parser)
+    add_yes_option(parser)
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    with open_desk(arguments) as desk:
+        return reject(
+            desk, desk.choose(arguments.release, arguments.request), arguments.why, yes=arguments.yes
+        )

@@ -1,0 +1,52 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A no.  It needs no files and no review: nothing may keep a signer from saying it."""
+
+from quorumseal.cli.dialogue import confirm
+from quorumseal.kernel.statements import Rejection
+from quorumseal.record.marks import Mark
+from quorumseal.rules.cases import Case
+from quorumseal.rules.notes import DecisionNotes
+from quorumseal.terminal.verdict_line import request_line
+from signer_agent.releases.desk import Desk
+from signer_agent.releases.last_seen import forget_shown
+from signer_agent.releases.release_argument import Release, subject_words
+from signer_agent.signing.statements import check_draft, now, sign_and_send
+from signer_agent.signing.texts import attach_text
+
+
+def reject(desk: Desk, case: Case, why: str | None, *, yes: bool) -> int:
+    agent, request, rule = desk.agent, case.request, case.ceremony.rule
+    release, subject = Release.of(request), subject_words(request)
+    is_own = desk.name in request.requesters
+    roles = agent.state.policy.roles_held(desk.name, agent.listed_key())
+    is_veto = rule is not None and bool(roles & rule.veto)
+    did = "cancelled your request for" if is_own else "vetoed" if is_veto else "rejected"
+    if any(
+        isinstance(each.decision, Rejection) and each.decision.signer == desk.name
+        for each in case.ceremony.decisions
+    ):
+        return desk.conclude(release, f"You have already {did} {subject}.")
+    desk.check_open(case)
+    reason = attach_text(why)
+    notes = DecisionNotes(reason=reason.digest if reason else None)
+    draft = Rejection(
+        signer=desk.name, signed_at=now(), request=request.digest, roles=roles, notes=notes.to_json()
+    )
+    check_draft(agent, draft)
+
+    record = desk.record(release)
+    desk.screen.say(*request_line(record, record.request(request.digest), desk.viewer))
+    if why is not None:
+        desk.screen.quote(why)
+    desk.screen.line()
+    if is_own:
+        desk.screen.line(f"Cancel your request for {subject}?")
+    elif is_veto:
+        desk.screen.line(f"Veto {subject}, which {request.signer} asked for? That ends the request.")
+    else:
+        desk.screen.say(Mark.WARNING, "You have no veto: enough others can still approve it.")
+        desk.screen.line(f"Reject {subject}, which {request.signer} asked for? You cannot approve it later.")
+    confirm(yes=yes)
+    sign_and_send(agent, draft, [*filter(None, [reason])])
+    forget_shown(desk, request)
+    return desk.conclude(release, f"You {did} {subject}.")

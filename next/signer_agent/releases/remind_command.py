@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal remind``."""
+
+from argparse import ArgumentParser, Namespace
+from typing import Final
+
+from quorumseal.cli.dialogue import add_yes_option
+from quorumseal.rules.notes import Reminder
+from signer_agent.agent import add_agent_options
+from signer_agent.releases.desk import open_desk
+from signer_agent.releases.release_argument import add_release_argument, add_request_option, subject_words
+from signer_agent.signing.statements import now, sign_and_send
+
+ABOUT: Final = """\
+Remind those who have not decided. The reminder stands in the release's record;
+whether it also reaches them as a message is up to the coordinator's add-ons.
+
+  quorumseal remind widget@1.0"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser)
+    add_request_option(parser)
+    add_yes_option(parser)
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    with open_desk(arguments) as desk:
+        case = desk.choose(arguments.release, arguments.request, prefer_own=True)
+        desk.check_open(case)
+        # It says nothing but "please decide", so there is nothing to show first.
+        sign_and_send(desk.agent, Reminder(signer=desk.name, signed_at=now(), request=case.request.digest))
+        return desk.conclude(arguments.release, f"You signed a reminder of {subject_words(case.request)}.")

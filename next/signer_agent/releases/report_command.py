@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal report``."""
+
+from argparse import ArgumentParser, Namespace
+from typing import Final
+
+from quorumseal.cli.dialogue import add_yes_option, confirm
+from quorumseal.kernel.policy import Action
+from quorumseal.rules.notes import Report
+from signer_agent.agent import add_agent_options
+from signer_agent.releases.desk import open_desk
+from signer_agent.releases.release_argument import add_release_argument, add_request_option, named_by
+from signer_agent.signing.statements import attach, check_draft, now, sign_and_send
+from signer_agent.signing.texts import read_text
+
+ABOUT: Final = """\
+Say what happened in a break-glass release. While a report is overdue, its
+product gets no other break-glass.
+
+  quorumseal report widget@1.0.1 --why 'A certificate had expired.'"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser)
+    parser.add_argument("--why", type=read_text, required=True, metavar="TEXT", help="for all to read")
+    add_request_option(parser)
+    add_yes_option(parser)
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    release, text = arguments.release, attach(arguments.why.encode())
+    with open_desk(arguments) as desk:
+        cases = desk.cases(release)
+        broken = [each for each in cases if each.is_committed and each.request.action is Action.BREAK_GLASS]
+        case = named_by(cases, arguments.request) if arguments.request else (broken or cases)[-1]
+        own = desk.agent.attachments(
+            {each.text for each in case.declarations(Report) if each.signer == desk.name}
+        )
+        if any(each.content == text.content for each in own.values()):
+            return desk.conclude(release, f"You have already reported that on {release}.")
+        draft = Report(signer=desk.name, signed_at=now(), request=case.request.digest, text=text.digest)
+        check_draft(desk.agent, draft)
+        desk.screen.line(f"Report this on the break-glass of {release}?")
+        desk.screen.quote(arguments.why)
+        confirm(yes=arguments.yes)
+        sign_and_send(desk.agent, draft, [text])
+        return desk.conclude(release, f"You reported on the break-glass of {release}.")

@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a requester is about to sign.  There is no record yet."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from quorumseal.kernel.policy import Action, Rule
+from quorumseal.kernel.statements import Request
+from quorumseal.record.findings import Finding
+from quorumseal.record.marks import Mark
+from quorumseal.rules.notes import request_notes
+from quorumseal.rules.state import LogState
+from quorumseal.terminal.findings_screen import draw_findings
+from quorumseal.terminal.foreign_text import as_word, visible
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.times import duration_text, time_text
+from quorumseal.terminal.words import names_text
+from signer_agent.releases.release_argument import Release
+
+_MAX_SHOWN_FILES: Final = 20
+
+
+def draw_request(
+    screen: Screen, request: Request, why: str | None, state: LogState, findings: Sequence[Finding]
+) -> None:
+    rule = state.policy.find_rule(request.action, request.product)
+    assert rule is not None  # noqa: S101 - it was admitted
+    screen.say(Mark.WAITING, f"You ask to {_wish_words(request, rule)}")
+    screen.facts(_facts(request, rule, state))
+    if why is not None:
+        screen.quote(why)
+    if findings:
+        screen.line()
+        screen.line("Found on this machine")
+        draw_findings(screen, findings)
+
+
+def _wish_words(request: Request, rule: Rule) -> str:
+    release, lasts = Release.of(request), duration_text(rule.lasts) if rule.lasts else ""
+    return {
+        Action.RELEASE: f"release {release}",
+        Action.BREAK_GLASS: f"release {release} by break-glass, for {lasts}",
+        Action.HOLD: f"hold {release} for {lasts}",
+        Action.REVOKE: f"revoke {release} for good",
+    }[request.action]
+
+
+def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str, str]]:
+    notes = request_notes(request)
+    if request.artifacts:
+        files = names_text((as_word(each.name) for each in request.artifacts), limit=_MAX_SHOWN_FILES)
+        yield "files", files if request.action.releases else f"{files}, under whatever version"
+    if notes.evidence:
+        yield "evidence", names_text((as_word(each.name) for each in notes.evidence), limit=_MAX_SHOWN_FILES)
+    if notes.download is not None:
+        yield "download", visible(notes.download, limit=len(notes.download))
+    if request.on_behalf_of is not None:
+        yield "for", request.on_behalf_of
+    if notes.supersedes is not None:
+        yield "replaces", "your open request; its approvals do not count for this one"
+    yield (
+        "needs",
+        names_text((f"{need.threshold} of {need.role}" for need in rule.quorum), limit=len(rule.quorum)),
+    )
+    yield "deadline", time_text(notes.deadline)
+    if request.action is Action.BREAK_GLASS:
+        window, report = duration_text(state.terms.veto_window), duration_text(state.terms.report_within)
+        yield "then", f"{window} for a veto; a report within {report}"

@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal review``."""
+
+from argparse import ArgumentParser, Namespace
+from typing import Final
+
+from quorumseal.cli.refusals import Exit
+from quorumseal.record.marks import Mark
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.record_screen import draw_next, draw_review
+from quorumseal.terminal.screen import print_json
+from quorumseal.terminal.words import count_text
+from quorumseal.value import plain
+from signer_agent.agent import add_agent_options
+from signer_agent.releases.desk import open_desk
+from signer_agent.releases.evidence import save_evidence
+from signer_agent.releases.files import Sources, add_file_options
+from signer_agent.releases.last_seen import remember_shown
+from signer_agent.releases.release_argument import add_release_argument, add_request_option, request_option
+from signer_agent.releases.review import private_folder, read_evidence, review_case
+
+ABOUT: Final = """\
+Show what approve would show, and sign nothing.
+
+  quorumseal review widget@1.0 widget.tar.gz"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser)
+    add_file_options(parser)
+    parser.add_argument("--evidence-to", metavar="DIR", help="save the requester's evidence in a new folder")
+    add_request_option(parser)
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    release, sources = arguments.release, Sources(paths=tuple(arguments.files), download=arguments.download)
+    with open_desk(arguments, needs_coordinator=False) as desk, private_folder() as folder:
+        case, screen = desk.choose(release, arguments.request), desk.screen
+        review, record = review_case(desk.agent, case, sources, folder), desk.record(release)
+        evidence = read_evidence(desk.agent, case)
+        if arguments.evidence_to is not None:
+            save_evidence(evidence, arguments.evidence_to)
+        if case.ending is None:
+            remember_shown(desk, case.request)
+        if desk.as_json:
+            print_json(
+                {"record": plain(record), "request": case.request.digest, "findings": plain(review.findings)}
+            )
+            return Exit.DONE
+
+        draw_review(screen, record, desk.viewer, case.request.digest, review.findings)
+        if arguments.evidence_to is not None:
+            screen.say(
+                Mark.FACT, f"{as_word(arguments.evidence_to)} has {count_text(len(evidence), 'file')}."
+            )
+        if case.ending is not None or desk.name not in record.request(case.request.digest).awaits:
+            draw_next(screen, record, desk.viewer)
+            return Exit.DONE
+        screen.line()
+        if evidence and arguments.evidence_to is None:
+            screen.command("Read the evidence:", desk.again("--evidence-to evidence"))
+        which = "" if arguments.request is None else f" {request_option(case.request)}"
+        if not all(each.matches for each in review.files.hashed):
+            screen.command("If your copy is right:", desk.command(f"reject {release.word}{which} --why TEXT"))
+            return Exit.DONE
+        files = "".join(f" {as_word(each)}" for each in sources.paths)
+        download = " --download" if sources.download else ""
+        screen.command(
+            "Approve it, or reject:", desk.command(f"approve {release.word}{files}{which}{download}")
+        )
+    return Exit.DONE

@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal revoke``, and what ``hold`` shares with it."""
+
+from argparse import ArgumentParser, Namespace
+from typing import Final
+
+from quorumseal.kernel.documents import Subject
+from quorumseal.kernel.policy import Action
+from quorumseal.record.marks import Mark
+from quorumseal.terminal.words import count_text, names_text
+from signer_agent.releases.approval import Consent
+from signer_agent.releases.desk import Desk, open_desk
+from signer_agent.releases.drafts import Wish
+from signer_agent.releases.files import Files
+from signer_agent.releases.past import find_sharing, released_as
+from signer_agent.releases.release_argument import Release, add_release_argument
+from signer_agent.releases.request import add_request_options, ask_for
+from signer_agent.releases.review import private_folder
+
+ABOUT: Final = """\
+Ask to take a release back for good: its version, and its files under whatever
+version. Files that good releases share are left out.
+
+  quorumseal revoke widget@1.0 --why 'It deletes the cache.'"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser)
+    parser.add_argument("--all-files", action="store_true", help="also those that other releases share")
+    add_request_options(parser, why="what is wrong with it", needs_why=True)
+
+
+def run(arguments: Namespace) -> int:
+    return request_stop(arguments, Action.REVOKE)
+
+
+def request_stop(arguments: Namespace, action: Action) -> int:
+    with open_desk(arguments) as desk, private_folder() as folder:
+        wish = Wish(
+            action=action,
+            release=arguments.release,
+            artifacts=_choose_artifacts(desk, arguments.release, with_shared=arguments.all_files),
+            deadline=arguments.deadline,
+            why=arguments.why,
+            supersede=arguments.supersede,
+        )
+        return ask_for(desk, wish, Files(), Consent.of(arguments), folder, only_ask=arguments.only_ask)
+
+
+def _choose_artifacts(desk: Desk, release: Release, *, with_shared: bool) -> tuple[Subject, ...]:
+    """Only a lift frees revoked bytes, so a licence file would stop every other release that has it."""
+    released = released_as(desk.agent.history, release)
+    if not released:
+        return ()
+    request = released[-1].request
+    sharing = {} if with_shared else find_sharing(desk.agent, request)
+    shared = frozenset[bytes]().union(*sharing.values())
+    own = tuple(each for each in request.artifacts if each.digest.sha256 not in shared)
+    if sharing:
+        files = count_text(len(request.artifacts) - len(own), "file stays", "files stay")
+        says = (
+            f"{files} good as part of {release.product} {names_text(sharing)}; --all-files stops that, too."
+        )
+        desk.screen.say(Mark.WARNING, says)
+    return own

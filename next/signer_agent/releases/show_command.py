@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal show``."""
+
+from argparse import ArgumentParser, Namespace
+from typing import Final
+
+from quorumseal.cli.refusals import Exit
+from quorumseal.terminal.record_screen import draw_record
+from quorumseal.terminal.screen import print_json
+from quorumseal.value import plain
+from signer_agent.agent import add_agent_options
+from signer_agent.releases.desk import open_desk
+from signer_agent.releases.release_argument import add_release_argument
+
+ABOUT: Final = """\
+Show how a release stands, who is missing, and what has happened. Without the
+coordinator, it shows what this machine knows.
+
+  quorumseal show widget@1.0"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser)
+    parser.add_argument("--explain", action="store_true", help="also show digests, and the whole timeline")
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    with open_desk(arguments, needs_coordinator=False) as desk:
+        record = desk.record(arguments.release)
+        if desk.as_json:
+            print_json({"record": plain(record), "current": desk.is_current})
+        else:
+            draw_record(desk.screen, record, desk.viewer, explain=arguments.explain)
+    return Exit.DONE

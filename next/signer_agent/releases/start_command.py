@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal start``, and what ``break-glass`` shares with it."""
+
+import re
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from collections.abc import Sequence
+from typing import Final
+
+from quorumseal.artifacts.digests import hash_files
+from quorumseal.artifacts.finder import HashedFile
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.documents import Sha256, Subject
+from quorumseal.kernel.policy import Action
+from quorumseal.rules.cases import Case, cases_of
+from quorumseal.rules.notes import request_notes
+from quorumseal.terminal.screen import progress_meter
+from signer_agent.releases.approval import Consent, read_name
+from signer_agent.releases.desk import Desk, open_desk
+from signer_agent.releases.drafts import Wish
+from signer_agent.releases.evidence import gather_evidence, name_files
+from signer_agent.releases.files import Files, Sources, gather_files
+from signer_agent.releases.release_argument import Release, add_release_argument, parse_release
+from signer_agent.releases.request import add_request_options, ask_for
+from signer_agent.releases.review import private_folder
+
+ABOUT: Final = """\
+Ask for the approval of a release. Where the policy counts the requester, the
+same yes signs your approval.
+
+  quorumseal start widget@1.0 widget.tar.gz
+  quorumseal start widget@1.0    the same files again: ratifies a break-glass
+  quorumseal start --again       all that a revoked key made void"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser, optional=True)
+    add_release_options(parser)
+    add = parser.add_argument
+    add("--lift", action="store_true", help="free it from the revocations and holds that apply")
+    add("--for", dest="person", type=read_name, metavar="NAME", help="as a machine: the person you ask for")
+    add("--again", action="store_true", help="ask again for all that a revoked key made void")
+    add_request_options(parser, why="what approvers should know", needs_why=False)
+
+
+def add_release_options(parser: ArgumentParser) -> None:
+    add = parser.add_argument
+    add("files", nargs="*", metavar="FILE", help="a file of the release, or a folder with all")
+    add("--evidence", action="append", default=[], metavar="FILE", help="attach it, such as a test report")
+    add(
+        "--download",
+        type=_read_address,
+        metavar="URL",
+        help="the web folder in which approvers find the files",
+    )
+    add("--waive", type=read_name, action="append", default=[], metavar="CHECK", help="ask to do without it")
+
+
+def run(arguments: Namespace) -> int:
+    if not arguments.again:
+        return request_release(arguments, Action.RELEASE, lift=arguments.lift, person=arguments.person)
+    single = arguments.release, arguments.evidence, arguments.download, arguments.waive, arguments.lift
+    if any(single) or arguments.supersede or arguments.person:
+        reason = "--again asks for each release as it was"
+        raise ExplainedError("usage.arguments", reason, "Leave out the release, and the options about one.")
+    from signer_agent.releases.reapproval import start_again
+
+    with open_desk(arguments) as desk, private_folder() as folder:
+        return start_again(
+            desk, arguments.deadline, Consent.of(arguments), folder, only_ask=arguments.only_ask
+        )
+
+
+def request_release(
+    arguments: Namespace, action: Action, *, lift: bool = False, person: str | None = None
+) -> int:
+    release = arguments.release or parse_release("")
+    with open_desk(arguments) as desk, private_folder() as folder:
+        download = arguments.download
+        if arguments.files:
+            files = _hash_own_files(arguments.files)
+            artifacts = tuple(each.artifact for each in files.hashed)
+        else:
+            before = _find_asked_before(desk, release)
+            artifacts, download = before.request.artifacts, download or request_notes(before.request).download
+            files = gather_files(before.request, None, Sources(), desk.agent.settings, folder)
+        wish = Wish(
+            action=action,
+            release=release,
+            artifacts=artifacts,
+            deadline=arguments.deadline,
+            why=arguments.why,
+            evidence=gather_evidence(arguments.evidence),
+            download=download,
+            supersede=arguments.supersede,
+            waivers=frozenset(arguments.waive),
+            lift=lift,
+            on_behalf_of=person,
+        )
+        return ask_for(desk, wish, files, Consent.of(arguments), folder, only_ask=arguments.only_ask)
+
+
+def _hash_own_files(paths: Sequence[str]) -> Files:
+    named = dict(sorted(name_files(paths).items()))
+    hashes = hash_files([*named.values()], progress_meter("Hashing"))
+    hashed = (
+        HashedFile(
+            artifact=Subject(name=name, digest=Sha256(sha256=each.sha256)),
+            path=found.path,
+            sha256=each.sha256,
+        )
+        for (name, found), each in zip(named.items(), hashes, strict=True)
+    )
+    return Files(hashed=tuple(hashed))
+
+
+def _find_asked_before(desk: Desk, release: Release) -> Case:
+    """Only bytes that were approved, or one's own: anybody else's last request could be anything."""
+    cases = [each for each in cases_of(desk.agent.history, *release) if each.request.action.releases]
+    approved = [each for each in cases if each.is_committed]
+    if known := approved or [each for each in cases if desk.name in each.request.requesters]:
+        return known[-1]
+    reason = f"You have named no files of {release}"
+    raise ExplainedError("usage.arguments", reason, "Name them, or their folder, after the release.")
+
+
+def _read_address(text: str) -> str:
+    """Requests are public, so no password or token may be in it."""
+    if not re.fullmatch(r"https?://[!-~]{1,2000}", text) or re.search(r"[?#]|://[^/]*@", text):
+        raise ArgumentTypeError("write https://HOST/FOLDER, without a user, a query or spaces")
+    return text

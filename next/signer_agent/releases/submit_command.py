@@ -1,0 +1,75 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal submit``."""
+
+from argparse import ArgumentParser, Namespace
+from collections.abc import Iterable
+from typing import Final
+
+from quorumseal.cli.refusals import Exit
+from quorumseal.kernel.statements import Decision, Request
+from quorumseal.record.marks import Mark
+from quorumseal.rules.notes import Extension, Reminder, Report
+from quorumseal.rules.state import case_of
+from quorumseal.terminal.record_screen import draw_next, draw_verdict
+from quorumseal.terminal.screen import print_json
+from quorumseal.terminal.words import count_text
+from quorumseal.value import plain
+from signer_agent.agent import add_home_option, open_agent
+from signer_agent.parcels import Delivery, deliver_parcel
+from signer_agent.releases.desk import Desk
+from signer_agent.releases.release_argument import Release
+from signer_agent.replica.troubles import explain
+
+ABOUT: Final = """\
+Send what an air-gapped signer has written with --out. Any member can do it,
+and doing it twice is harmless.
+
+  quorumseal submit signed.parcel"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("file", metavar="FILE", help="the file of --out")
+    add_home_option(parser)
+    parser.set_defaults(source=None, out=None)
+
+
+def run(arguments: Namespace) -> int:
+    with open_agent(arguments) as agent:
+        desk, deliveries = Desk(agent, arguments), deliver_parcel(agent, arguments.file)
+        records = [desk.record(each) for each in _releases_of(desk, deliveries)]
+    refused = sum(each.refusal is not None for each in deliveries)
+    if desk.as_json:
+        sent = [
+            {"what": each.what, "code": each.refusal.code if each.refusal else None} for each in deliveries
+        ]
+        record = plain(records[-1]) if records else None
+        print_json({"done": not refused, "sent": sent, "record": record, "records": plain(records)})
+        return Exit.REFUSED if refused else Exit.DONE
+
+    screen, items = desk.screen, count_text(len(deliveries), "item")
+    if refused:
+        screen.say(Mark.ALARM, f"{refused:,} of {items} did not arrive.")
+    else:
+        screen.say(Mark.PROVED, f"You sent {items}.")
+    for each in deliveries:
+        if each.refusal is None:
+            screen.say(Mark.FACT, each.what, indent="  ")
+        else:
+            screen.say(
+                Mark.ALARM, f"{each.what}: {explain(each.refusal).reason}. [{each.refusal.code}]", indent="  "
+            )
+    for each_record in records:
+        draw_verdict(screen, each_record, desk.viewer)
+    if records:
+        draw_next(screen, records[-1], desk.viewer)
+    return Exit.REFUSED if refused else Exit.DONE
+
+
+def _releases_of(desk: Desk, deliveries: Iterable[Delivery]) -> list[Release]:
+    arrived, requests = (each.statement for each in deliveries if each.refusal is None), []
+    for statement in arrived:
+        if isinstance(statement, Request):
+            requests.append(statement)
+        elif isinstance(statement, Decision | Extension | Reminder | Report):
+            requests.append(case_of(statement.request, desk.agent.state, desk.agent.history).request)
+    return list(dict.fromkeys(map(Release.of, requests)))

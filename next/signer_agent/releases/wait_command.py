@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal wait``."""
+
+import sys
+import time
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from contextlib import suppress
+from math import inf
+from typing import Final
+
+from quorumseal.cli.refusals import Exit
+from quorumseal.record.record import Record, State
+from quorumseal.refusal import Refusal
+from quorumseal.terminal.record_screen import draw_next, draw_verdict
+from quorumseal.terminal.screen import print_json
+from quorumseal.value import plain
+from signer_agent.agent import add_agent_options, open_agent
+from signer_agent.releases.desk import Desk
+from signer_agent.releases.release_argument import Release, add_release_argument
+
+ABOUT: Final = """\
+Wait until all that is asked about a release is decided. Meanwhile your agent
+is a witness, so that an approved release is published.
+
+Exit codes: 0 published, 3 rejected, cancelled or expired, 4 revoked, held or
+lapsed, 5 still waiting, 6 published by break-glass, 7 cannot tell now."""
+
+_EXITS: Final = {
+    State.PUBLISHED: Exit.DONE,
+    State.WAITING: Exit.WAITING,
+    State.APPROVED: Exit.WAITING,
+    State.REJECTED: Exit.REFUSED,
+    State.CANCELLED: Exit.REFUSED,
+    State.EXPIRED: Exit.REFUSED,
+    State.HELD: Exit.REVOKED,
+    State.REVOKED: Exit.REVOKED,
+    State.LAPSED: Exit.REVOKED,
+}
+_MAX_CALL_SECONDS: Final = 30.0
+_PAUSE_SECONDS: Final = 0.2
+"""So that a coordinator that answers at once, or refuses at once, keeps no processor busy."""
+_PASSING: Final = ("coordinator.", "log.behind", "log.restored")
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser)
+    parser.add_argument(
+        "--timeout", type=_read_seconds, default=inf, metavar="S", help="give up after S seconds"
+    )
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    with open_agent(arguments) as agent:
+        desk = Desk(agent, arguments)
+        record = _wait(desk, arguments.release, time.monotonic() + arguments.timeout)
+    if desk.as_json:
+        print_json({"record": plain(record)})
+    else:
+        draw_verdict(desk.screen, record, desk.viewer)
+        draw_next(desk.screen, record, desk.viewer)
+    is_provisional = record.verdict.state is State.PUBLISHED and record.verdict.break_glass
+    return Exit.PROVISIONAL if is_provisional else _EXITS[record.verdict.state]
+
+
+def _wait(desk: Desk, release: Release, end: float) -> Record:
+    """Only a fresh answer ends it: the replica's "published" may have been revoked since."""
+    seconds, has_told = 0.0, False
+    while True:
+        try:
+            desk.agent.sync(wait_seconds=seconds)
+        except Refusal as refusal:
+            if not refusal.code.startswith(_PASSING) or time.monotonic() >= end:
+                raise
+            desk.agent.warn("The coordinator gives no usable answer. This goes on waiting.")
+            seconds = 0
+        else:
+            record = desk.record(release)
+            is_open = record.verdict.state is State.APPROVED or any(each.is_open for each in record.requests)
+            if not is_open or time.monotonic() >= end:
+                return record
+            if not has_told and not desk.as_json and sys.stdout.isatty():
+                draw_verdict(desk.screen, record, desk.viewer)
+            seconds, has_told = min(_MAX_CALL_SECONDS, end - time.monotonic()), True
+        time.sleep(_PAUSE_SECONDS)
+
+
+def _read_seconds(text: str) -> float:
+    with suppress(ValueError):
+        if (seconds := float(text)) >= 0:
+            return seconds
+    raise ArgumentTypeError("write a number of seconds")
