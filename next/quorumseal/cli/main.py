@@ -68,7 +68,8 @@ def _explain(refusal: Refusal) -> ExplainedError:
     from quorumseal.governance.mistakes import PolicyError
 
     if isinstance(refusal, PolicyError):
-        return ExplainedError(refusal.code, refusal.reason, refusal.next_step)
+        command = refusal.command and f"quorumseal {refusal.command}"
+        return ExplainedError(refusal.code, refusal.reason, refusal.next_step, command=command)
     return explain_to_member(refusal)
 
 

@@ -10,6 +10,8 @@ from typing import Final
 
 from quorumseal.governance.commented_file import write_plan
 from quorumseal.governance.drafts import Keyring, Past, draft, keyring_of
+from quorumseal.governance.founding import draft_log_change
+from quorumseal.governance.memory import Memory
 from quorumseal.governance.mistakes import unsafe
 from quorumseal.governance.plan import plan_of
 from quorumseal.governance.policy_file import read_plan
@@ -17,10 +19,10 @@ from quorumseal.governance.words import expiry_text
 from quorumseal.governance.workability import check_plan
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, load_key
-from quorumseal.proofs.signatures.keys import Scheme
 from quorumseal.rules.history import MemoryStore
 from quorumseal.rules.proposals import Proposal, check_follows
 from quorumseal.rules.terms import terms_of
+from quorumseal.terminal.times import time_text
 from quorumseal.value import replace
 
 MAX_POLICY_LIFE: Final = timedelta(days=2 * 366)
@@ -45,6 +47,59 @@ def check_founding(
     return root
 
 
+def check_change(proposal: Proposal, memory: Memory, *, at: datetime) -> None:
+    """Refuse what no later rule could catch: the specification's "What signers must check"."""
+    state, policy, terms = memory.state, proposal.policy, terms_of(proposal.policy)
+    check_follows(proposal, state, memory.history)
+    is_new_log = policy.log.origin != state.policy.log.origin
+    if is_new_log and proposal.inherited != memory.outcomes:
+        reason = (
+            "The new log would not take over exactly the releases and revocations that this machine knows"
+        )
+        raise unsafe(
+            reason, "Have the operator restore it from the newest copy. Yours:", "fetch --log log.parcel"
+        )
+    past = Past(root=state.root, history=state.policy.lineage, seen=policy.seen, inherited=proposal.inherited)
+    _check_drafted(
+        proposal, proposal.root or state.root, keyring_of(policy), past, at_once=terms.at_once, at=at
+    )
+    good_until = {each.id: memory.heads.index(each.good_until) for each in policy.revoked_keys}
+    if len(good_until) < len(policy.revoked_keys):
+        raise unsafe("The proposal revokes one key twice")
+    for each in state.policy.revoked_keys:
+        if good_until.get(each.id, len(memory.heads)) > memory.heads.index(each.good_until):
+            raise unsafe("The proposal would let a revoked key count for more than it does now")
+    if terms.drill != state.terms.drill:
+        raise unsafe("A drill stays a drill, and nothing else becomes one", "Found another organisation.")
+    _check_expiry(policy, at)
+
+
+def check_sponsored(proposal: Proposal, memory: Memory, *, at: datetime) -> None:
+    """Refuse what no member of the present root has signed, unless a coordinator has a right to ask for it.
+
+    The proposal has only valid signatures.
+    """
+    if proposal.policy_signatures if proposal.root is None else proposal.root_signatures:
+        return
+    policy, state = proposal.policy, memory.state
+    allowed = draft_log_change(
+        state, memory.history, origin=policy.log.origin, log_key=policy.log.key, at=at
+    ).policy
+    is_renewed = allowed.expires != state.policy.expires and policy.expires <= allowed.expires
+    same = replace(policy, digest=allowed.digest, seen=allowed.seen, expires=allowed.expires) == allowed
+    if not same or not (is_renewed or policy.expires == state.policy.expires):
+        raise unsafe("No member of the root has signed this proposal, and it changes more than the log")
+
+
+def check_since(proposal: Proposal, memory: Memory, since: datetime) -> None:
+    """Refuse a proposal that trusts the keys that it revokes for longer than this signer does."""
+    most = memory.heads.index(memory.head_before(since))
+    for each in set(proposal.policy.revoked_keys) - set(memory.state.policy.revoked_keys):
+        if memory.heads.index(each.good_until) > most:
+            reason = f"The proposal lets revoked keys count after {time_text(since)}"
+            raise unsafe(reason, "Propose your own:", f"policy edit --since {since:%Y-%m-%dT%H:%M:%S}")
+
+
 def _check_drafted(
     proposal: Proposal, root: Root, keyring: Keyring, past: Past, *, at_once: bool, at: datetime
 ) -> None:
@@ -57,14 +112,8 @@ def _check_drafted(
 
 
 def _check_keys(policy: Policy) -> None:
-    """Format 1 ignores the keys of agents that are no witnesses, and lets unusable keys be listed."""
-    agents = [each.key for each in terms_of(policy).agents]
-    others = {key.id for key in policy.keys} - {each.key.id for each in policy.log.witnesses}
-    others |= {each.id for each in policy.revoked_keys}
-    if len({key.id for key in agents} - others) < len(agents):
-        raise unsafe("The proposal lists the key of an agent twice, or one that is revoked")
-    signs_notes = all(key.scheme == Scheme.ED25519 for key in (*agents, policy.log.key))
-    if not signs_notes or any(load_key(key) is None for key in (*agents, *policy.keys)):
+    """Format 1 lets keys be listed that verify nothing today.  Nobody could say whose they are."""
+    if any(load_key(key) is None for key in (*policy.keys, *(each.key for each in terms_of(policy).agents))):
         raise unsafe("The proposal lists a key that this version cannot use")
 
 

@@ -82,8 +82,8 @@ def write_plan(plan: Plan) -> str:
         terms=terms,
         deadline=_toml(write_span(terms.deadline)),
         turns=_toml(terms.turns),
-        veto_window=_toml(write_span(terms.veto_window) if terms.veto_window else "0s"),
-        report_within=_toml(write_span(terms.report_within) if terms.report_within else "0s"),
+        veto_window=_toml(write_span(terms.veto_window)),
+        report_within=_toml(write_span(terms.report_within)),
         calendar=_lines(terms.calendar.to_json().items()),
     )
 

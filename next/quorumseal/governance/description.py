@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """A root and a policy in words: all that gives anybody power."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Set
 from typing import TypeAlias
 
+from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.plan import EVERYONE, witness_owner
 from quorumseal.governance.words import (
     all_of,
@@ -15,7 +16,7 @@ from quorumseal.governance.words import (
     span_text,
 )
 from quorumseal.kernel.policy import Action, Policy, Root
-from quorumseal.kernel.signers import Signer
+from quorumseal.kernel.signers import Key, Signer
 from quorumseal.rules.terms import Terms, terms_of
 from quorumseal.terminal.times import duration_text
 from quorumseal.terminal.words import count_text
@@ -24,12 +25,16 @@ Line: TypeAlias = tuple[str, str]
 """A label and its text."""
 
 
-def describe(root: Root, policy: Policy) -> list[Line]:
+def describe(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line]:
     """Leave out only the expiry, for the caller's headline, and people's keys, which each checks alone."""
     witnesses = [witness_owner(each.name) for each in policy.log.witnesses]
     return [
         ("people", ", ".join(_signer_text(each) for each in policy.signers if not each.machine)),
-        *(("machine", _machine_text(each)) for each in policy.signers if each.machine),
+        *(
+            ("machine", _machine_text(each, policy) if with_keys else _signer_text(each))
+            for each in policy.signers
+            if each.machine
+        ),
         *_rules(policy),
         *_terms(terms_of(policy), policy),
         *(
@@ -41,10 +46,13 @@ def describe(root: Root, policy: Policy) -> list[Line]:
     ]
 
 
-def list_keys(policy: Policy) -> list[Line]:
+def list_keys(policy: Policy, blocked: Set[str]) -> list[Line]:
+    def text_of(key: Key) -> str:
+        return key_text(key) + (" (blocked)" if key.id in blocked else "")
+
     return [
-        *((each.name, key_text(key)) for each in policy.signers for key in each.keys),
-        *((f"{each.name}'s agent", key_text(each.key)) for each in terms_of(policy).agents),
+        *((each.name, text_of(key)) for each in policy.signers for key in each.keys),
+        *((f"{each.name}'s agent", text_of(each.key)) for each in terms_of(policy).agents),
         ("the log", f"{key_text(policy.log.key)}, for {policy.log.origin}"),
         *(("revoked", each.id) for each in policy.revoked_keys),
     ]
@@ -56,9 +64,9 @@ def _signer_text(signer: Signer) -> str:
     return f"{signer.name} ({roles}{keys})"
 
 
-def _machine_text(machine: Signer) -> str:
-    """Nobody calls a machine to compare the code, so its key is shown."""
-    return " ".join([_signer_text(machine), *map(key_text, machine.keys)])
+def _machine_text(machine: Signer, policy: Policy) -> str:
+    """Nobody calls a machine to compare the code, so its key and that of its agent are shown."""
+    return " ".join([_signer_text(machine), *map(key_text, keyring_of(policy).keys_of(machine.name))])
 
 
 def _rules(policy: Policy) -> Iterator[Line]:

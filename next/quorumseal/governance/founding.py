@@ -2,22 +2,27 @@
 """The first ``policy.toml`` of a team, and the proposals that a coordinator drafts."""
 
 from collections.abc import Mapping, Sequence, Set
-from datetime import datetime
+from datetime import datetime, timedelta
+from typing import Final
 
 from quorumseal.governance.commented_file import write_plan
 from quorumseal.governance.defaults import suggest_plan
-from quorumseal.governance.drafts import Keyring, Past, draft, keyring_of
-from quorumseal.governance.mistakes import mistake
-from quorumseal.governance.plan import Plan, plan_of
+from quorumseal.governance.drafts import Keyring, Past, draft, usual_expiry
+from quorumseal.governance.plan import Plan
 from quorumseal.governance.policy_file import read_plan
 from quorumseal.governance.workability import check_plan
+from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key
-from quorumseal.proofs.signatures.dsse import MAX_SIGNATURES
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.rules.history import History
+from quorumseal.rules.policies import read_root
 from quorumseal.rules.proposals import Enrolment, Proposal
 from quorumseal.rules.state import LogState, outcomes_of
 from quorumseal.value import replace
+
+MIN_LIFE_LEFT: Final = timedelta(days=7)
+"""A draft renews a policy that could end before it is signed: no expired one is adopted."""
 
 
 def suggest_policy_file(
@@ -53,19 +58,32 @@ def draft_log_change(
 ) -> Proposal:
     """Draft the present policy with another key for the log; with another origin, it starts a new log."""
     policy = state.policy
-    past = Past(
-        root=state.root,
+    drafted = replace(
+        policy,
         history=policy.lineage,
         seen=state.ledger.head,
-        inherited=() if origin == policy.log.origin else outcomes_of(state, history),
+        expires=policy.expires if at + MIN_LIFE_LEFT < policy.expires else usual_expiry(at),
+        log=replace(policy.log, origin=origin, key=log_key),
+        notes=replace(state.terms, at_once=False).to_json(),
     )
-    keyring = replace(keyring_of(policy), origin=origin, log_key=log_key)
-    return draft(plan_of(state.root, policy), keyring, past, at=at)
+    inherited = () if origin == policy.log.origin else outcomes_of(state, history)
+    return Proposal(policy_payload=write_payload(drafted), inherited=inherited)
+
+
+def rehearse_founding(plan: Plan, *, at: datetime) -> tuple[Root, Policy]:
+    """Return what a plan would found, with stand-ins for the keys."""
+    check_plan(plan, is_founding=True)
+    keyring = Keyring(
+        signing={name: (Key(scheme="none", public=name),) for name in plan.roles_of},
+        agents={name: Key(scheme="none", public=f"agent of {name}") for name in plan.roles_of},
+        origin=plan.organisation,
+        log_key=Key(scheme="none", public=""),
+    )
+    proposal = draft(plan, keyring, Past(), at=at)
+    return read_root(proposal.root_payload or b""), proposal.policy
 
 
 def _read_first_plan(policy_file: str) -> Plan:
     plan = read_plan(policy_file)
     check_plan(plan, is_founding=True)
-    if len(plan.root) > MAX_SIGNATURES:
-        raise mistake(f"All members of the first root sign it, so it has room for {MAX_SIGNATURES}")
     return plan

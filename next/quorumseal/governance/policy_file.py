@@ -132,7 +132,7 @@ def _read_terms(whole: Fields) -> Terms:
 
 
 def _read_duration(text: str) -> timedelta:
-    span = timedelta(0) if text == "0s" else read_span(text)
+    span = read_span(text)
     if not isinstance(span, timedelta):
         raise FormatError("this runs by the clock, so write it like 10m, 12h or 3d")
     return span

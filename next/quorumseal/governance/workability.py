@@ -39,9 +39,9 @@ def check_plan(plan: Plan, *, is_founding: bool) -> None:
 def _check_names(plan: Plan) -> None:
     if both := plan.people.keys() & plan.machines.keys():
         raise mistake(f"{min(both)} is among the people and among the machines")
-    _check_known("root.members", plan.root, plan.people.keys(), "person")
+    _check_known("[root]", plan.root, plan.people.keys(), "person")
     _check_known("without_keys", plan.without_keys, plan.roles_of.keys(), "person")
-    _check_known("witnesses.members", plan.witnesses or (), plan.roles_of.keys(), "person or machine")
+    _check_known("[witnesses]", plan.witnesses or (), plan.roles_of.keys(), "person or machine")
     roles = {EVERYONE}.union(*plan.roles_of.values())
     _check_known("terms.turns", plan.terms.turns, roles, "role")
     for rule in plan.rules:
@@ -59,7 +59,8 @@ def _check_names(plan: Plan) -> None:
 
 def _check_known(place: str, named: Iterable[str], known: Set[str], kind: str) -> None:
     if unknown := set(named) - known:
-        raise mistake(f"{place} names {min(unknown)}, but the policy has no such {kind}")
+        lacking = "nobody has that role" if kind == "role" else f"there is no such {kind}"
+        raise mistake(f"{place} names {min(unknown)}, but {lacking}")
 
 
 def _check_reach(who: str, members: Set[str], threshold: int, consequence: str) -> None:

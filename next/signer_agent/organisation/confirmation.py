@@ -19,7 +19,7 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.trust import Trust
 from quorumseal.record.marks import Mark
-from quorumseal.rules.proposals import Proposal, awaited_signers, merge_proposals
+from quorumseal.rules.proposals import Proposal, awaited_signers, merge_proposals, sign_proposal
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.foreign_text import visible
 from quorumseal.terminal.layout import GAP
@@ -28,7 +28,6 @@ from quorumseal.terminal.words import names_text
 from signer_agent.agent import Agent
 from signer_agent.organisation.enrolment import own_keys
 from signer_agent.organisation.screens import draw_code, draw_policy
-from signer_agent.organisation.signatures import sign_proposal
 from signer_agent.signing.statements import now
 
 _FIRST_PAUSE_SECONDS: Final = 0.1
@@ -92,7 +91,7 @@ class Confirmation:
             self._confirm_founding(root, policy, signs=signs)
         self._shown = policy.digest
         if signs:
-            proposal = sign_proposal(proposal, None, [agent.open_signing_key()])
+            proposal = sign_proposal(proposal, agent.open_signing_key(), None)
             agent.link.put_proposal(proposal)
         return proposal
 
@@ -143,7 +142,7 @@ class Confirmation:
             self._screen.say(Mark.WARNING, f"It lists keys for {name} that are not in this home", indent=GAP)
         self._compare(
             state.policy,
-            "Call a colleague: their quorumseal policy show must end with this code.",
+            "Call a colleague: their quorumseal policy show must show this code.",
             signs=False,
         )
 

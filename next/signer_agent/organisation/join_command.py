@@ -7,6 +7,7 @@ from typing import Final
 
 from quorumseal.cli.dialogue import add_yes_option, ask, can_ask
 from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.governance.changes import Wishes
 from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.words import code_of, fingerprint, root_text
 from quorumseal.kernel.policy import Action
@@ -20,7 +21,9 @@ from signer_agent.home.home import Home
 from signer_agent.organisation.confirmation import Confirmation
 from signer_agent.organisation.enrolment import enrol, own_keys, prepare_home
 from signer_agent.organisation.own_keys import KeyChoice, add_key_options
-from signer_agent.organisation.screens import open_screen
+from signer_agent.organisation.proposals import open_proposals
+from signer_agent.organisation.screens import explaining, open_screen
+from signer_agent.organisation.sign_command import sign_what_waits
 
 ABOUT: Final = """\
 Join an organisation by the line that its operator gave you.
@@ -47,10 +50,10 @@ def run(arguments: Namespace) -> int:
     home, screen = Home.find(arguments.home), open_screen(as_json=arguments.json)
     invitation = _find_invitation(arguments.line, home)
     if invitation is not None:
-        choice, is_air_gapped = KeyChoice.of(arguments), arguments.out is not None
+        choice, is_air_gapped = KeyChoice.of(arguments), bool(arguments.out or arguments.source)
         prepare_home(home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=arguments.yes)
     is_first_time = home.read_trust() is None
-    with open_agent(arguments) as agent:
+    with open_agent(arguments) as agent, explaining(home):
         if invitation is not None and (is_first_time or not _is_listed(agent, agent.state)):
             enrol(agent, invitation)
         if is_first_time:
@@ -59,6 +62,8 @@ def run(arguments: Namespace) -> int:
             if not confirmation.run(_PATIENCE_SECONDS if waits else 0):
                 _report_waiting(agent, confirmation, screen, as_json=arguments.json)
                 return Exit.WAITING if waits else Exit.DONE
+        elif invitation is not None and _has_signed_new_log(agent, yes=arguments.yes, as_json=arguments.json):
+            return Exit.DONE
         state = agent.sync()
         if arguments.at_login or (arguments.at_login is None and is_first_time and not arguments.yes):
             _offer_login(agent, screen, asks=not arguments.at_login)
@@ -72,6 +77,16 @@ def _find_invitation(line: str | None, home: Home) -> Invitation | None:
     if line in (None, "-"):
         line = ask("Your invitation: ") if can_ask() else sys.stdin.readline(_MAX_LINE_CHARS)
     return read_invitation(line or "")
+
+
+def _has_signed_new_log(agent: Agent, *, yes: bool, as_json: bool) -> bool:
+    """A line for a home that has joined comes from a new log, which waits for the root."""
+    state = agent.sync_if_possible()
+    proposed = open_proposals(agent.link.get_pending(), agent)
+    new_logs = [each for each in proposed if each.policy.log.origin != state.policy.log.origin]
+    if not new_logs or all(each.name != agent.settings.name for each in state.root.signers):
+        return False
+    return sign_what_waits(agent, new_logs[0].policy.digest, Wishes(), yes=yes, as_json=as_json)
 
 
 def _is_listed(agent: Agent, state: LogState) -> bool:

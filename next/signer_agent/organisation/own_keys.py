@@ -3,11 +3,13 @@
 
 import os
 from argparse import ArgumentParser, Namespace
+from contextlib import suppress
 from pathlib import Path
 
 from quorumseal.cli.dialogue import ask, can_ask, read_passphrase
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.signers import Key
 from quorumseal.keys.sources import create_key_file, find_own_keys, read_public_key, resolve_source
 from quorumseal.keys.ssh_agent import is_forwarded
 from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
@@ -66,6 +68,13 @@ def make_key(choice: KeyChoice, file: Path) -> str:
     if not os.path.lexists(file):
         create_key_file(str(file), _new_passphrase(choice))
     return str(file)
+
+
+def find_key(source: str) -> Key | None:
+    """A key that has been replaced may be gone."""
+    with suppress(ExplainedError):
+        return Key.of(read_public_key(source))
+    return None
 
 
 def sign_enrolment(enrolment: Enrolment, keys: list[PrivateKey]) -> Envelope:

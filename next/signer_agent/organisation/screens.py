@@ -2,16 +2,21 @@
 """What the screens of this folder have in common."""
 
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from datetime import datetime
 
+from quorumseal.cli.refusals import ExplainedError
 from quorumseal.governance.advice import advise, cost_of_lost_key
 from quorumseal.governance.description import describe
+from quorumseal.governance.mistakes import PolicyError
+from quorumseal.governance.review import Review
 from quorumseal.governance.words import code_of
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
+from signer_agent.home.home import Home
 
 
 def open_screen(*, as_json: bool) -> Screen:
@@ -35,3 +40,26 @@ def draw_code(screen: Screen, heading: str, policy: Policy) -> None:
     screen.line(heading)
     screen.add(" ".join(groups[:half]), indent=GAP)
     screen.add(" ".join(groups[half:]), indent=GAP)
+
+
+def draw_review(screen: Screen, review: Review) -> None:
+    width = max((len(each.about) for each in review.differences), default=0)
+    for each in review.differences:
+        screen.item(each.about.ljust(width), each.text, mark=Mark.WARNING if each.weakens else Mark.FACT)
+    if not review.differences:
+        screen.say(Mark.FACT, "Nothing changes", indent=GAP)
+    if review.facts or review.warnings or review.unknowns:
+        screen.line()
+    draw_marked(screen, Mark.FACT, review.facts)
+    draw_marked(screen, Mark.WARNING, review.warnings)
+    draw_marked(screen, Mark.UNKNOWN, review.unknowns)
+
+
+@contextmanager
+def explaining(home: Home) -> Iterator[None]:
+    """Make the command that a refusal ends in work for this home."""
+    try:
+        yield
+    except PolicyError as error:
+        command = error.command and home.command(error.command)
+        raise ExplainedError(error.code, error.reason, error.next_step, command=command) from None

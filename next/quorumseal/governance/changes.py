@@ -1,0 +1,172 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Draft the next policy: from a plan, what its proposer wishes, and what is pending.
+
+Blocked keys are always revoked, and enrolled ones listed.  The coordinator could enrol anybody, so no
+enrolment by an invitation takes the place of keys that still work, unless the proposer names its signer.
+"""
+
+from collections.abc import Mapping, Sequence, Set
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.governance.drafts import Keyring, Past, draft, keyring_of
+from quorumseal.governance.memory import Memory
+from quorumseal.governance.mistakes import PolicyError, mistake
+from quorumseal.governance.plan import EVERYONE, Plan
+from quorumseal.governance.words import all_of, fingerprint
+from quorumseal.governance.workability import check_plan
+from quorumseal.kernel.policy import RevokedKey
+from quorumseal.kernel.signers import MAX_KEYS_PER_SIGNER, Key
+from quorumseal.rules.proposals import Enrolment, Proposal
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.value import Value, field, replace
+
+USUAL_DOUBT: Final = timedelta(days=7)
+"""A theft is noticed late.  Too little doubt can be mended, and too much never."""
+
+
+class Wishes(Value):
+    """What the options of ``policy edit`` say."""
+
+    add: Mapping[str, frozenset[str]] = field(default_factory=dict)
+    as_machines: bool = False
+    remove: frozenset[str] = frozenset()
+    revoke: frozenset[str] = frozenset()
+    """Names, or fingerprints."""
+    chosen: frozenset[str] = frozenset()
+    """Fingerprints, where somebody has enrolled several keys."""
+    since: datetime | None = None
+    renew: bool = False
+    renew_root: bool = False
+    at_once: bool = False
+
+
+def draft_change(
+    plan: Plan, wishes: Wishes, enrolments: Sequence[Enrolment], memory: Memory, *, at: datetime
+) -> Proposal:
+    state, plan = memory.state, _amend(plan, wishes)
+    old = keyring_of(state.policy)
+    doomed = _doomed_keys(wishes.revoke, old, memory)
+    signing = {name: tuple(key for key in keys if key.id not in doomed) for name, keys in old.signing.items()}
+    agents = {name: key for name, key in old.agents.items() if key.id not in doomed}
+    without_keys = {
+        *plan.without_keys,
+        *(name for name in plan.roles_of if old.signing.get(name) and not signing[name]),
+    }
+    for name in plan.roles_of:
+        if old.signing.get(name) and name in plan.without_keys:
+            continue
+        if enrolment := _choose(name, enrolments, wishes, old, doomed, memory):
+            signing[name] = _with_enrolled(
+                signing.get(name, ()), enrolment, has_lost=_has_lost(name, old, doomed)
+            )
+            agents[name] = enrolment.agent_key
+            without_keys.discard(name)
+    plan = replace(plan, without_keys=frozenset(without_keys))
+    check_plan(plan, is_founding=False)
+    keyring = replace(old, signing=signing, agents=agents, revoked=_revoke(doomed, wishes.since, memory, at))
+    past = Past(root=state.root, history=state.policy.lineage, seen=memory.heads[-1])
+    return draft(plan, keyring, past, at_once=wishes.at_once, renews_root=wishes.renew_root, at=at)
+
+
+def doubted_since(key_ids: Set[str], memory: Memory, *, at: datetime) -> datetime:
+    """Return when the keys count as stolen if nobody says: all who draft it get the same."""
+    return min((memory.blocked_at.get(each, at) for each in key_ids), default=at) - USUAL_DOUBT
+
+
+def _amend(plan: Plan, wishes: Wishes) -> Plan:
+    if unknown := wishes.remove - plan.roles_of.keys():
+        raise mistake(
+            f"The policy has no {as_word(min(unknown))} to remove", "See who is in it:", "policy show"
+        )
+    people, machines = (
+        {name: roles for name, roles in each.items() if name not in wishes.remove}
+        for each in (plan.people, plan.machines)
+    )
+    for name, roles in wishes.add.items():
+        table = machines if name in machines or wishes.as_machines else people
+        table[name] = table.get(name, frozenset()) | (roles - {EVERYONE})
+    return replace(
+        plan,
+        people=people,
+        machines=machines,
+        without_keys=plan.without_keys - wishes.remove,
+        root=plan.root - wishes.remove,
+        witnesses=plan.witnesses and plan.witnesses - wishes.remove,
+        expires=None if wishes.renew else plan.expires,
+    )
+
+
+def _doomed_keys(named: Set[str], old: Keyring, memory: Memory) -> frozenset[str]:
+    """Somebody's first key lies beside that of their agent, so that goes with it."""
+    doomed = set(memory.state.blocked)
+    for word in named:
+        found = {key.id for name, key in memory.owners.values() if word in (name, fingerprint(key))}
+        if not found:
+            reason = f"No policy has listed a signer or key {as_word(word)}"
+            raise mistake(reason, "See the keys:", "policy show --keys")
+        # Of a signer: the blocked keys, else those in use, else those revoked or removed before.
+        listed, revoked = {key.id for key in old.keys_of(word)}, {each.id for each in old.revoked}
+        doomed |= found & memory.state.blocked or listed or found & revoked or found
+    for name, agent in old.agents.items():
+        if any(key.id in doomed for key in old.signing.get(name, ())[:1]):
+            doomed.add(agent.id)
+    return frozenset(doomed)
+
+
+def _revoke(doomed: Set[str], since: datetime | None, memory: Memory, at: datetime) -> tuple[RevokedKey, ...]:
+    good_until = {each.id: each.good_until for each in memory.state.policy.revoked_keys}
+    head = memory.head_before(since or doubted_since(doomed, memory, at=at))
+    for key_id in doomed:
+        good_until[key_id] = min(head, good_until.get(key_id, head), key=memory.heads.index)
+    return tuple(RevokedKey(id=key_id, good_until=each) for key_id, each in good_until.items())
+
+
+def _has_lost(name: str, old: Keyring, doomed: Set[str]) -> bool:
+    return any(key.id in doomed for key in old.keys_of(name))
+
+
+def _choose(
+    name: str, enrolments: Sequence[Enrolment], wishes: Wishes, old: Keyring, doomed: Set[str], memory: Memory
+) -> Enrolment | None:
+    """Never guess between two: then the coordinator would choose."""
+    own = {key.id for key in old.keys_of(name)} - doomed
+    former = {key_id for key_id, (owner, _) in memory.owners.items() if owner == name}
+    is_named = name in wishes.add or name not in old.signing
+    lacks_keys = _has_lost(name, old, doomed) or (
+        bool(former) and not (old.signing.get(name) and name in old.agents)
+    )
+    barred = {
+        *doomed,
+        *(each.id for each in old.revoked),
+        *(memory.owners.keys() - (former if is_named else own)),
+    }
+    found: dict[tuple[Key, Key], Enrolment] = {}
+    for each in enrolments:
+        if each.name != name or each.key is None:
+            continue
+        brought = {each.key.id, each.agent_key.id}
+        is_vouched = each.voucher in old.signing.get(name, ()) and each.voucher.id in own
+        is_invited = each.voucher.id not in memory.owners and (is_named or lacks_keys)
+        if (is_vouched or is_invited) and not brought & barred and not brought <= own:
+            found[each.key, each.agent_key] = each
+    picked = [each for keys, each in found.items() if wishes.chosen & set(map(fingerprint, keys))] or [
+        *found.values()
+    ]
+    if len(picked) > 1 and (is_named or lacks_keys):
+        listed = all_of({f"{fingerprint(key)} (agent {fingerprint(agent)})" for key, agent in found})
+        next_step = f"Ask {name} what their join showed, and add --key with a fingerprint that only it has."
+        raise PolicyError("enrolment.several", f"Several have enrolled as {name}: {listed}", next_step)
+    return picked[0] if len(picked) == 1 else None
+
+
+def _with_enrolled(kept: tuple[Key, ...], enrolment: Enrolment, *, has_lost: bool) -> tuple[Key, ...]:
+    """Return somebody's keys, that of every day first.  Spare keys outlast a rotation and a loss."""
+    new = () if enrolment.key is None else (enrolment.key,)
+    if enrolment.voucher in kept and enrolment.is_spare:
+        keys = (*kept, *new)
+    elif enrolment.voucher in kept or enrolment.key in kept or has_lost:
+        keys = (*new, *(key for key in kept if key != enrolment.voucher))
+    else:
+        keys = new
+    return tuple(dict.fromkeys(keys))[:MAX_KEYS_PER_SIGNER]

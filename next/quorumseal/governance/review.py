@@ -1,0 +1,166 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a member of the root reads before signing a proposal that has passed the checks."""
+
+from collections.abc import Iterator, Sequence
+from datetime import datetime
+
+from quorumseal.governance.advice import advise
+from quorumseal.governance.differences import Difference, compare_policies
+from quorumseal.governance.drafts import keyring_of
+from quorumseal.governance.memory import Memory
+from quorumseal.governance.words import all_of, key_text
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.quorum import count_seats
+from quorumseal.proofs.signatures.dsse import Signature
+from quorumseal.rules import labels
+from quorumseal.rules.cases import Case, labelled_cases
+from quorumseal.rules.proposals import Proposal, awaited_signers, must_wait
+from quorumseal.rules.standing import Condition, standing_of
+from quorumseal.rules.state import LogState
+from quorumseal.terminal.times import time_text
+from quorumseal.terminal.words import count_text, names_text
+from quorumseal.value import Value, replace
+
+
+class Review(Value):
+    """Sentences have no full stops."""
+
+    differences: tuple[Difference, ...]
+    facts: tuple[str, ...]
+    warnings: tuple[str, ...]
+    unknowns: tuple[str, ...]
+    """What only a call can settle."""
+    void: tuple[str, ...]
+    """The releases that need a key which counts no more, as ``PRODUCT@VERSION``."""
+    signed_by: tuple[str, ...]
+
+
+def review_change(proposal: Proposal, memory: Memory, *, at: datetime) -> Review:
+    """The proposal has only valid signatures."""
+    state, policy = memory.state, proposal.policy
+    root, void = proposal.root or state.root, _made_void(policy, memory, at)
+    known = advise(state.root, state.policy, at=at)
+    return Review(
+        differences=compare_policies(state.root, state.policy, root, policy),
+        facts=(*_reach_of_revoked(policy, memory), *_consequences(proposal, state, at)),
+        warnings=(
+            *(
+                [f"These become void until they are approved afresh: {names_text(void, limit=20)}"]
+                if void
+                else []
+            ),
+            *_doubtful_keys(policy, memory),
+            *(each for each in advise(root, policy, at=at) if each not in known),
+        ),
+        unknowns=tuple(_to_compare(policy, state.policy)),
+        void=void,
+        signed_by=tuple(
+            sorted(
+                {*_signers(state.root, proposal.root_signatures), *_signers(root, proposal.policy_signatures)}
+            )
+        ),
+    )
+
+
+def awaited_text(proposal: Proposal, state: LogState) -> str:
+    """Return ``bob or carol``.  The present root signs a new one, and the new one signs the policy."""
+    awaited, ballots = (
+        set(awaited_signers(proposal, state)),
+        [(proposal.root or state.root, proposal.policy_signatures)],
+    )
+    if proposal.root is not None:
+        ballots.append((state.root, proposal.root_signatures))
+    wanted = set()
+    for root, signatures in ballots:
+        others = [each for each in root.signers if each.name in awaited - _signers(root, signatures)]
+        able = [each for each in others if {key.id for key in each.keys} - state.blocked]
+        if (missing := count_seats(root.quorum) - len(signatures)) > 0:
+            wanted.add((missing, frozenset(each.name for each in (able if len(able) >= missing else others))))
+    parts = (
+        all_of(names)
+        if missing == len(names)
+        else all_of(names, "or")
+        if missing == 1
+        else f"{missing} of {all_of(names)}"
+        for missing, names in wanted
+        if not any(
+            (more, fewer) != (missing, names) and more >= missing and fewer <= names for more, fewer in wanted
+        )
+    )
+    return ", and for ".join(sorted(parts))
+
+
+def _signers(root: Root, signatures: Sequence[Signature]) -> set[str]:
+    ids = {each.keyid for each in signatures}
+    return {each.name for each in root.signers if any(key.id in ids for key in each.keys)}
+
+
+def _newly_revoked(policy: Policy, memory: Memory) -> dict[int, list[str]]:
+    """Return the owners of keys by how many outcomes are left to them."""
+    found: dict[int, list[str]] = {}
+    for each in policy.revoked_keys:
+        if each not in memory.state.policy.revoked_keys:
+            owner = memory.owners[each.id][0] if each.id in memory.owners else "somebody unknown"
+            found.setdefault(memory.heads.index(each.good_until), []).append(owner)
+    return found
+
+
+def _last_cases(memory: Memory, count: int) -> list[Case]:
+    return labelled_cases(memory.history, labels.COMMITS, newest=count)
+
+
+def _reach_of_revoked(policy: Policy, memory: Memory) -> Iterator[str]:
+    for count, owners in sorted(_newly_revoked(policy, memory).items()):
+        whose = f"The revoked keys of {all_of(set(owners))}"
+        if count == 0:
+            yield f"{whose} count for nothing that they ever signed"
+        else:
+            last = _last_cases(memory, len(memory.outcomes) - count + 1)[0]
+            request, when = last.request, time_text(last.chain[-1].entry.at)
+            what = f"{request.action} of {request.product} {request.version}"
+            yield f"{whose} still count up to the {what} on {when}"
+
+
+def _made_void(policy: Policy, memory: Memory, at: datetime) -> tuple[str, ...]:
+    state, kept = memory.state, min(_newly_revoked(policy, memory), default=len(memory.outcomes))
+    then = replace(state, ledger=replace(state.ledger, policy=policy))
+    void = (
+        f"{case.request.product}@{case.request.version}"
+        for case in (_last_cases(memory, len(memory.outcomes) - kept) if kept < len(memory.outcomes) else ())
+        if case.request.action.releases
+        and standing_of(case, then, memory.history, at=at).condition is Condition.REVOKED_KEY
+        and standing_of(case, state, memory.history, at=at).condition is not Condition.REVOKED_KEY
+    )
+    return tuple(dict.fromkeys(void))
+
+
+def _consequences(proposal: Proposal, state: LogState, at: datetime) -> Iterator[str]:
+    policy = proposal.policy
+    if policy.log.origin != state.policy.log.origin:
+        count = count_text(len(proposal.inherited), "release or revocation", "releases and revocations")
+        yield f"The old log ends for good. The new one takes over what this machine knows: {count}"
+    if state.open:
+        opened = names_text(f"{each.request.product}@{each.request.version}" for each in state.open.values())
+        if must_wait(policy, proposal.root or state.root, state, at=at):
+            yield f"It waits until the open requests have ended: {opened}"
+        else:
+            yield f"It ends the open requests, which must be made again: {opened}"
+
+
+def _doubtful_keys(policy: Policy, memory: Memory) -> Iterator[str]:
+    state, revoked = memory.state, {each.id for each in policy.revoked_keys}
+    if owners := {memory.owners[each][0] for each in state.blocked - revoked if each in memory.owners}:
+        yield f"It does not revoke the blocked keys of {all_of(owners)}, so consumers go on trusting them"
+    before, after = keyring_of(state.policy), keyring_of(policy)
+    for name in after.signing:
+        for key in after.keys_of(name):
+            if key.id in memory.owners and key not in before.keys_of(name):
+                yield f"{name} gets a key that {memory.owners[key.id][0]} had before: {key_text(key)}"
+
+
+def _to_compare(policy: Policy, present: Policy) -> Iterator[str]:
+    before, after = keyring_of(present), keyring_of(policy)
+    if names := [name for name in after.signing if set(after.keys_of(name)) - set(before.keys_of(name))]:
+        yield f"Whether the new keys are really those of {all_of(names)}: have them read out in a call"
+    if (before.origin, before.log_key) != (after.origin, after.log_key):
+        yield "Whether your operator asks for this change of the log: call them"

@@ -1,0 +1,164 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal key block``."""
+
+import os
+from argparse import ArgumentParser, Namespace
+from collections.abc import Sequence
+
+from quorumseal.cli.dialogue import add_yes_option, confirm
+from quorumseal.cli.files import read_bytes
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.governance.drafts import keyring_of
+from quorumseal.governance.memory import recall
+from quorumseal.governance.words import fingerprint
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.quorum import count_seats
+from quorumseal.kernel.signers import Key
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import Refusal
+from quorumseal.rules.blocks import keys_of
+from quorumseal.rules.notes import Block
+from quorumseal.rules.state import LogState
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.layout import GAP
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.wire.invitations import CODE_BYTES, Invitation, certificate_fingerprint
+from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.organisation.screens import open_screen
+from signer_agent.signing.statements import attach, check_draft, now, sign_and_send
+
+ABOUT = """\
+Have the coordinator refuse somebody's keys at once. It takes their owner, or
+two people; the second gets an invitation for the owner's new machine.
+
+Consumers trust the keys until the root revokes them: policy sign."""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("name", metavar="NAME", help="whose keys")
+    parser.add_argument("--key", action="append", default=[], metavar="FINGERPRINT", help="only this one")
+    parser.add_argument("--why", metavar="TEXT", help="what happened")
+    add_yes_option(parser)
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    screen, name = open_screen(as_json=arguments.json), arguments.name
+    with open_agent(arguments) as agent:
+        state = agent.sync()
+        keys = _choose_keys(agent, state, name, arguments.key)
+        try:
+            line = _block(agent, screen, name, keys, arguments.why, yes=arguments.yes) if keys else None
+            is_blocked = {key.id for key in keys} <= agent.state.blocked
+        except Refusal as refusal:
+            # Whoever has blocked their own agent cannot read the log that would show it.
+            if (refusal.code, name) != ("key.blocked", agent.settings.name):
+                raise
+            line, is_blocked = None, True
+        if arguments.json:
+            print_json(
+                {
+                    "done": True,
+                    "blocked": is_blocked,
+                    "keys": list(map(fingerprint, keys)),
+                    "invitation": line,
+                }
+            )
+        elif not keys:
+            screen.say(Mark.PROVED, f"The policy lists no key of {name} any more.")
+            screen.command("To see what is revoked:", agent.home.command("policy show --keys"))
+        elif is_blocked:
+            _draw_blocked(agent, screen, name, line)
+        elif agent.is_air_gapped:
+            screen.say(
+                Mark.WAITING, "You signed. Carry the file to a colleague, who sends it by quorumseal submit."
+            )
+        else:
+            screen.say(
+                Mark.WAITING, f"You signed. {name}'s keys still work, until a second person blocks them."
+            )
+            screen.command(
+                "They run:",
+                f"quorumseal key block {name}" + "".join(f" --key {each}" for each in arguments.key),
+            )
+    return Exit.DONE
+
+
+def _choose_keys(agent: Agent, state: LogState, name: str, chosen: Sequence[str]) -> list[Key]:
+    listed = {fingerprint(key): key for key in keyring_of(state.policy).keys_of(name)}
+    known = {each.name for each in state.policy.signers}
+    command = agent.home.command("policy show --keys")
+    if name not in known and all(owner != name for owner, _ in recall(state, agent.history).owners.values()):
+        raise ExplainedError(
+            "key.unknown", f"No policy has listed {as_word(name)}", "See who is there:", command=command
+        )
+    if unknown := set(chosen) - listed.keys():
+        reason = f"The policy lists no key {as_word(min(unknown))} for {name}"
+        raise ExplainedError("key.unknown", reason, "See their keys:", command=command)
+    return [key for each, key in listed.items() if each in chosen or not chosen]
+
+
+def _block(
+    agent: Agent, screen: Screen, name: str, keys: list[Key], why: str | None, *, yes: bool
+) -> str | None:
+    """Return the invitation for the owner's next machine, if this block has made it count."""
+    state, ids = agent.state, frozenset(key.id for key in keys)
+    reasons = [attach(why.encode(errors="replace"))] if why else []
+    invitation = None if name == agent.settings.name or agent.is_air_gapped else _invite(agent, name)
+    block = Block(
+        signer=agent.settings.name,
+        signed_at=now(),
+        policy=state.policy.digest,
+        owner=name,
+        keys=ids,
+        invitation=Key.of(invitation.key.public) if invitation else None,
+        reason=reasons[0].digest if reasons else None,
+    )
+    try:
+        check_draft(agent, block)
+    except Refusal as refusal:
+        if refusal.code == "block.repeated":
+            return None
+        raise
+    screen.say(Mark.WAITING, f"Block these keys of {name}? That cannot be undone.")
+    agent_key = keyring_of(state.policy).agents.get(name)
+    screen.facts(("agent" if key == agent_key else "key", fingerprint(key)) for key in keys)
+    left = [each for each in state.root.signers if {key.id for key in each.keys} - ids - state.blocked]
+    if len(left) < count_seats(state.root.quorum):
+        warning = "The root cannot do without them. If one is a spare key, name only the others with --key"
+        screen.say(Mark.WARNING, warning, indent=GAP)
+    confirm(yes=yes)
+    state = sign_and_send(agent, block, reasons)
+    return str(invitation) if (name, block.invitation) in state.invitations(at=now()) else None
+
+
+def _invite(agent: Agent, name: str) -> Invitation:
+    settings = agent.settings
+    certificate = read_bytes(str(settings.certificate), MAX_DOCUMENT_BYTES) if settings.certificate else None
+    return Invitation(
+        name=name,
+        organisation=settings.organisation,
+        address=settings.coordinator,
+        code=os.urandom(CODE_BYTES),
+        fingerprint=certificate_fingerprint(certificate) if certificate else b"",
+    )
+
+
+def _draw_blocked(agent: Agent, screen: Screen, name: str, invitation: str | None) -> None:
+    mark = (
+        Mark.PROVED
+        if keys_of(name, agent.state.policy, agent.state.root) & agent.state.blocked
+        else Mark.CLAIM
+    )
+    screen.say(mark, f"The keys of {name} are blocked. Consumers trust them until they are revoked.")
+    if invitation is None:
+        screen.command("For a new machine, the operator runs:", f"quorumseal coordinator invite {name}")
+    else:
+        screen.command(
+            f"Tell {name} in person, not by what the thief can read:",
+            f"quorumseal join {as_word(invitation)}",
+        )
+    screen.command(
+        "To take back a release that is in doubt:", agent.home.command("revoke PRODUCT@VERSION --why TEXT")
+    )
+    screen.command("Then the root revokes and replaces the keys:", agent.home.command("policy sign"))

@@ -1,0 +1,172 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What is proposed and enrolled; and the one way from a proposal, over its screen, to a signature."""
+
+from argparse import ArgumentParser, ArgumentTypeError
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Final
+
+from quorumseal.cli.dialogue import confirm
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.governance.changes import doubted_since
+from quorumseal.governance.memory import Memory, recall
+from quorumseal.governance.review import Review, awaited_text, review_change
+from quorumseal.governance.words import all_of, root_text
+from quorumseal.kernel.signers import Key
+from quorumseal.keys.sources import unlock_key
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import Refusal
+from quorumseal.rules.proposals import (
+    Enrolment,
+    Proposal,
+    awaited_signers,
+    check_follows,
+    merge_proposals,
+    open_enrolment,
+    sign_proposal,
+)
+from quorumseal.rules.state import LogState
+from quorumseal.terminal.layout import GAP
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.times import time_text
+from quorumseal.value import plain
+from quorumseal.wire.link import Pending
+from signer_agent.agent import Agent
+from signer_agent.organisation.own_keys import find_key
+from signer_agent.organisation.screens import draw_review, open_screen
+from signer_agent.signing.statements import now
+
+NAME_CHARS: Final = 16
+"""Of a proposal's name.  It only chooses what is shown, and what is shown is signed."""
+
+
+def add_key_change_options(parser: ArgumentParser) -> None:
+    parser.add_argument(
+        "--since",
+        type=_read_since,
+        metavar="TIME",
+        help="when revoked keys were stolen (default: a week before their block)",
+    )
+    parser.add_argument(
+        "--key",
+        action="append",
+        default=[],
+        metavar="FINGERPRINT",
+        help="which of several enrolled keys to list",
+    )
+
+
+def read_memory(agent: Agent) -> Memory:
+    """The log may be behind or gone: then a proposal is how a new one starts."""
+    return recall(agent.sync_if_possible(), agent.history)
+
+
+def open_proposals(pending: Pending, agent: Agent) -> list[Proposal]:
+    """Return those that could be the next policy, with their valid signatures alone."""
+    state, found = agent.state, {}
+    for each in pending.proposals:
+        with suppress(Refusal):
+            check_follows(each, state, agent.history)
+            found[each.policy.digest] = merge_proposals(None, each, state)
+    return list(found.values())
+
+
+def open_enrolments(pending: Pending, state: LogState) -> list[Enrolment]:
+    found = []
+    for envelope in pending.enrolments:
+        with suppress(Refusal):
+            found.append(open_enrolment(envelope))
+    return [each for each in found if each.organisation == state.root.organisation]
+
+
+def name_of(proposal: Proposal) -> str:
+    return proposal.policy.digest.partition(":")[2][:NAME_CHARS]
+
+
+def require_root_member(agent: Agent, state: LogState) -> None:
+    if not _own_sources(agent, state.root.keys):
+        reason = (
+            f"The policy is changed by {root_text(state.root)}, and this machine has no key that counts there"
+        )
+        raise ExplainedError("proposal.not_yours", reason, "Ask one of them to run this command.")
+
+
+def show_and_sign(
+    agent: Agent, proposal: Proposal, memory: Memory, *, since: datetime | None, yes: bool, as_json: bool
+) -> None:
+    state, screen = memory.state, open_screen(as_json=as_json)
+    review = review_change(proposal, memory, at=now())
+    sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
+    if not sources:
+        raise ExplainedError(
+            "proposal.not_yours", "No key of this machine counts for this proposal", "Leave it to the root."
+        )
+    question = f"Change the policy of {state.root.organisation}?"
+    screen.say(
+        Mark.WAITING, f"{question} {all_of(review.signed_by)} signed this." if review.signed_by else question
+    )
+    draw_review(screen, review)
+    revoked = {each.id for each in set(proposal.policy.revoked_keys) - set(state.policy.revoked_keys)}
+    if revoked and since is None and not review.signed_by:
+        assumed = time_text(doubted_since(revoked, memory, at=now()))
+        screen.say(
+            Mark.UNKNOWN,
+            f"When the keys were stolen. This assumes {assumed}; if you know better, add --since TIME",
+            indent=GAP,
+        )
+    confirm(yes=yes)
+    for source in sources:
+        proposal = sign_proposal(proposal, unlock_key(source, agent.settings.passphrase_file), state)
+    agent.link.put_proposal(proposal)
+    report_proposal(agent, proposal, review, state, as_json=as_json)
+
+
+def report_proposal(
+    agent: Agent, proposal: Proposal, review: Review, state: LogState, *, as_json: bool
+) -> None:
+    """Say how a proposal stands that this member has signed."""
+    awaited = awaited_signers(proposal, state)
+    is_adopted = not agent.is_air_gapped and proposal.policy.digest in agent.sync_if_possible().policy.lineage
+    if as_json:
+        awaited = () if is_adopted else awaited
+        answer = {"done": True, "proposal": name_of(proposal), "adopted": is_adopted, "awaited": awaited}
+        print_json({**answer, "differences": plain(review.differences), "void": review.void})
+        return
+    screen = open_screen(as_json=False)
+    if is_adopted:
+        _draw_adopted(agent, screen, review, has_new_root=proposal.root is not None)
+    elif agent.is_air_gapped:
+        screen.say(
+            Mark.WAITING, "You signed. Carry the file to a colleague, who sends it by quorumseal submit."
+        )
+    elif awaited:
+        screen.say(Mark.WAITING, f"You signed. It waits for {awaited_text(proposal, state)}.")
+        screen.command("They run:", f"quorumseal policy sign {name_of(proposal)}")
+    else:
+        screen.say(
+            Mark.WAITING, "It is signed, and holds once the open requests have ended and are published."
+        )
+        screen.command("See them:", agent.home.command("list"))
+
+
+def _draw_adopted(agent: Agent, screen: Screen, review: Review, *, has_new_root: bool) -> None:
+    screen.say(Mark.PROVED, "The new policy holds.")
+    if has_new_root:
+        screen.add("Its root is new. Ask consumers to run trust update: until then the old one counts, too.")
+    if review.void:
+        screen.command("To have the void releases approved afresh:", agent.home.command("start --again"))
+    else:
+        screen.command("To read it:", agent.home.command("policy show"))
+
+
+def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:
+    """Whoever changes their key signs the next root with the old one, and its policy with the new one."""
+    sources = filter(None, (agent.settings.key, agent.settings.next_key))
+    return [each for each in sources if find_key(each) in listed]
+
+
+def _read_since(text: str) -> datetime:
+    with suppress(ValueError, OverflowError):
+        since = datetime.fromisoformat(text)
+        return since.astimezone(UTC) if since.tzinfo else since.replace(tzinfo=UTC)
+    raise ArgumentTypeError("write a time in UTC like 2027-01-04 or 2027-01-04T09:00")

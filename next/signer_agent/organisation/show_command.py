@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal policy show``."""
+
+import sys
+from argparse import ArgumentParser, Namespace
+from contextlib import suppress
+
+from quorumseal.cli.files import read_bytes
+from quorumseal.cli.refusals import Exit
+from quorumseal.governance.advice import advise
+from quorumseal.governance.commented_file import write_plan
+from quorumseal.governance.description import list_keys
+from quorumseal.governance.drafts import keyring_of
+from quorumseal.governance.plan import plan_of
+from quorumseal.governance.review import awaited_text
+from quorumseal.governance.words import all_of, code_of, expiry_text
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import Refusal
+from quorumseal.rules.proposals import awaited_signers
+from quorumseal.rules.state import LogState
+from quorumseal.terminal.screen import print_json
+from quorumseal.wire.link import Pending
+from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.organisation.proposals import name_of, open_enrolments, open_proposals
+from signer_agent.organisation.screens import draw_code, draw_policy, open_screen
+from signer_agent.signing.statements import now
+
+ABOUT = "Show the policy in force in words, with its code, and what is proposed."
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    form = parser.add_mutually_exclusive_group()
+    form.add_argument("--toml", action="store_true", help="write it as policy.toml, to be edited")
+    form.add_argument("--trust", action="store_true", help="write the trust file for consumers")
+    form.add_argument("--keys", action="store_true", help="list the fingerprints of all keys")
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    with open_agent(arguments) as agent:
+        state = agent.sync_if_possible()
+        if arguments.trust:
+            sys.stdout.write(read_bytes(str(agent.home.trust_file), MAX_DOCUMENT_BYTES).decode())
+        elif arguments.json:
+            print_json(_to_json(agent, state))
+        elif arguments.toml:
+            sys.stdout.write(write_plan(plan_of(state.root, state.policy)))
+        elif arguments.keys:
+            open_screen(as_json=False).facts(list_keys(state.policy, state.blocked))
+        else:
+            _draw(agent, state)
+    return Exit.DONE
+
+
+def _draw(agent: Agent, state: LogState) -> None:
+    screen, policy, at = open_screen(as_json=False), state.policy, now()
+    whose, until = f"The policy of {state.root.organisation}", expiry_text(policy.expires)
+    if at < policy.expires:
+        screen.say(Mark.PROVED, f"{whose} holds until {until}.")
+    else:
+        screen.say(Mark.ALARM, f"{whose} ended on {until}.")
+    draw_policy(screen, state.root, policy, at=at)
+    draw_code(screen, "Its code, for a newcomer to compare:", policy)
+    pending = _fetch_pending(agent)
+    keyring = keyring_of(policy)
+    for name in sorted({each.name for each in open_enrolments(pending, state) if each.key}):
+        screen.say(
+            Mark.CLAIM,
+            f"Somebody has enrolled {'another key' if name in keyring.signing else 'keys'} as {name}",
+        )
+    if blocked := _blocked_names(state):
+        screen.say(Mark.WARNING, f"Keys of {all_of(blocked)} are blocked, and consumers still trust them")
+        screen.command("To revoke them:", agent.home.command("policy sign"))
+    for each in open_proposals(pending, agent):
+        screen.say(
+            Mark.WAITING, f"A proposal waits for {awaited_text(each, state) or 'open requests to end'}"
+        )
+        screen.command("To read it:", agent.home.command(f"policy sign {name_of(each)}"))
+
+
+def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
+    proposed = open_proposals(_fetch_pending(agent), agent)
+    return {
+        "done": True,
+        "code": code_of(state.policy.digest),
+        "root": state.root.to_json(),
+        "policy": state.policy.to_json(),
+        "toml": write_plan(plan_of(state.root, state.policy)),
+        "keys": list_keys(state.policy, state.blocked),
+        "blocked": _blocked_names(state),
+        "warnings": advise(state.root, state.policy, at=now()),
+        "proposals": [
+            {"proposal": name_of(each), "awaited": awaited_signers(each, state)} for each in proposed
+        ],
+    }
+
+
+def _blocked_names(state: LogState) -> list[str]:
+    keyring = keyring_of(state.policy)
+    return [name for name in keyring.signing if any(key.id in state.blocked for key in keyring.keys_of(name))]
+
+
+def _fetch_pending(agent: Agent) -> Pending:
+    """The policy in force can be shown without a coordinator."""
+    if agent.stale is None or agent.stale.code != "coordinator.unreachable":
+        with suppress(Refusal):
+            return agent.link.get_pending()
+    return Pending(proposals=(), enrolments=(), invited=())

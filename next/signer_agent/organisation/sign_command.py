@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal policy sign``."""
+
+from argparse import ArgumentParser, Namespace
+from datetime import datetime
+
+from quorumseal.cli.dialogue import add_yes_option
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.governance.changes import Wishes, draft_change
+from quorumseal.governance.checks import check_change, check_since, check_sponsored
+from quorumseal.governance.differences import compare_policies
+from quorumseal.governance.memory import Memory
+from quorumseal.governance.plan import plan_of
+from quorumseal.governance.review import review_change
+from quorumseal.governance.words import all_of
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import Refusal
+from quorumseal.rules.proposals import Proposal, awaited_signers
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import print_json
+from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.organisation import proposals
+from signer_agent.organisation.screens import explaining, open_screen
+from signer_agent.signing.statements import now
+
+ABOUT = """\
+Read what a proposal changes, and sign it.
+
+If nothing is proposed, it drafts what is pending: blocked keys are revoked,
+and the keys that their owners have enrolled since take their place."""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("proposal", nargs="?", metavar="PROPOSAL", help="its name, as policy show lists it")
+    proposals.add_key_change_options(parser)
+    add_yes_option(parser)
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    wishes = Wishes(since=arguments.since, chosen=frozenset(arguments.key))
+    with open_agent(arguments) as agent, explaining(agent.home):
+        if not sign_what_waits(agent, arguments.proposal, wishes, yes=arguments.yes, as_json=arguments.json):
+            _report_nothing(agent, as_json=arguments.json)
+    return Exit.DONE
+
+
+def sign_what_waits(agent: Agent, named: str | None, wishes: Wishes, *, yes: bool, as_json: bool) -> bool:
+    """Return False if nothing is proposed or pending."""
+    memory, pending = proposals.read_memory(agent), agent.link.get_pending()
+    state = memory.state
+    proposed = proposals.open_proposals(pending, agent)
+    if named is not None:
+        proposal = _find_named(agent, named, proposed)
+        _check(proposal, memory, wishes.since)
+    else:
+        sound = [each for each in proposed if _is_sound(each, memory, wishes.since)]
+        if sound:
+            proposal = _choose(agent, sound, memory)
+        else:
+            enrolments = proposals.open_enrolments(pending, state)
+            proposal = draft_change(plan_of(state.root, state.policy), wishes, enrolments, memory, at=now())
+            if not compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy):
+                for each in proposed:
+                    _check(each, memory, wishes.since)
+                return False
+            proposals.require_root_member(agent, state)
+    review = review_change(proposal, memory, at=now())
+    if agent.settings.name in review.signed_by and agent.settings.name not in awaited_signers(
+        proposal, state
+    ):
+        proposals.report_proposal(agent, proposal, review, state, as_json=as_json)
+    else:
+        proposals.show_and_sign(agent, proposal, memory, since=wishes.since, yes=yes, as_json=as_json)
+    return True
+
+
+def _check(proposal: Proposal, memory: Memory, since: datetime | None) -> None:
+    check_sponsored(proposal, memory, at=now())
+    check_change(proposal, memory, at=now())
+    if since is not None:
+        check_since(proposal, memory, since)
+
+
+def _is_sound(proposal: Proposal, memory: Memory, since: datetime | None) -> bool:
+    """One that leaves a blocked key unrevoked may be its thief's; only a new log cannot wait."""
+    try:
+        _check(proposal, memory, since)
+    except Refusal:
+        return False
+    policy, state = proposal.policy, memory.state
+    return (
+        state.blocked <= {each.id for each in policy.revoked_keys}
+        or policy.log.origin != state.policy.log.origin
+    )
+
+
+def _choose(agent: Agent, sound: list[Proposal], memory: Memory) -> Proposal:
+    waiting = [each for each in sound if agent.settings.name in awaited_signers(each, memory.state)]
+    if len(waiting) > 1:
+        reason = f"Several proposals wait for you: {all_of(map(proposals.name_of, waiting))}"
+        command = agent.home.command(f"policy sign {proposals.name_of(waiting[-1])}")
+        raise ExplainedError("proposal.several", reason, "Name one. To read the last:", command=command)
+    return (waiting or sound)[-1]
+
+
+def _find_named(agent: Agent, name: str, proposed: list[Proposal]) -> Proposal:
+    found = [
+        each for each in proposed if each.policy.digest.startswith(f"sha256:{name.removeprefix('sha256:')}")
+    ]
+    if len(found) != 1:
+        reason = f"{'Several' if found else 'No'} open proposals begin with {as_word(name)}"
+        raise ExplainedError(
+            "proposal.unknown",
+            reason,
+            "See what holds, and what is proposed:",
+            command=agent.home.command("policy show"),
+        )
+    return found[0]
+
+
+def _report_nothing(agent: Agent, *, as_json: bool) -> None:
+    if as_json:
+        print_json({"done": True, "proposal": None, "adopted": False, "awaited": []})
+        return
+    screen = open_screen(as_json=False)
+    screen.say(Mark.FACT, "Nothing is proposed, and no key waits to be listed or revoked.")
+    screen.command("To propose something:", agent.home.command("policy edit"))
