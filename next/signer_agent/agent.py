@@ -12,7 +12,7 @@ from typing import Final, Self
 from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.signers import Key
-from quorumseal.kernel.statements import Rejection
+from quorumseal.kernel.statements import Rejection, Statement
 from quorumseal.kernel.trust import Trust
 from quorumseal.keys.sources import open_plain_key, read_public_key, unlock_key
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -23,6 +23,7 @@ from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.cases import cases_of
 from quorumseal.rules.history import History
+from quorumseal.rules.notes import Block
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import time_text
@@ -153,6 +154,7 @@ class Agent:
     def _refresh(self) -> LogState | None:
         state = self.replica.refresh()
         if state is not None and not self._membership().fits(state):
+            self.replica.forget_state()
             raise troubles.foreign_replica(self.home)
         return state
 
@@ -211,11 +213,19 @@ class Agent:
                 return self.state
             self._read()
         except Refusal as refusal:
+            if refusal.code == "key.blocked" and self._is_blocked_by(kept.statement):
+                self.warn(
+                    "This machine may no longer read the log. Have a colleague see that the block stands."
+                )
+                return self.state
             raise self._explain_unsent(kept, troubles.explain(refusal)) from None
         if kept in self.journal.unarrived():
             raise self._explain_unsent(kept, troubles.withheld())
         self._cosign()
         return self.state
+
+    def _is_blocked_by(self, statement: Statement) -> bool:
+        return isinstance(statement, Block) and self._agent_key.public.id in statement.keys
 
     def _explain_unsent(self, kept: KeptStatement, refusal: ExplainedError) -> ExplainedError:
         if kept in self.journal.unarrived():

@@ -11,12 +11,13 @@ from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import attachments_of
 from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.statements import read_statement
 from quorumseal.rules.step import has_arrived
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import Value
 from quorumseal.wire.parcels import Cosigned, Item, SignedItem, read_parcel, write_parcel
 from signer_agent.agent import Agent
-from signer_agent.replica.journal import describe_statement, read_statement
+from signer_agent.replica.journal import describe_statement
 from signer_agent.replica.troubles import withheld
 
 
@@ -95,7 +96,7 @@ def _judge(agent: Agent, item: SignedItem | Cosigned | Proposal, refusal: Refusa
     if item.is_enrolment:
         return Delivery(what="a new key", refusal=refusal)
     try:
-        statement = read_statement(item.envelope)
+        statement = read_statement(item.envelope.payload)
     except Refusal as unreadable:
         return Delivery(what="a statement", refusal=unreadable)
     what = f"{statement.signer}'s {describe_statement(statement, agent.history)}"

@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """An agent's folder: ``--home``, ``$QUORUMSEAL_HOME`` or ``~/.quorumseal``."""
 
+import fcntl
 import json
 import os
 import re
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 from quorumseal.cli.files import creating_file, read_bytes, replace_file
@@ -125,17 +128,46 @@ class Home:
         text = json.dumps({"_type": trust.TYPE, **trust.to_json()}, indent=2)
         replace_file(str(self.trust_file), f"{text}\n".encode())
 
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        """Keep a second ``agent run`` out.  The system unlocks the folder however the process ends."""
+        with ExitStack() as stack:
+            try:
+                descriptor = os.open(self.folder, os.O_RDONLY)
+                stack.callback(os.close, descriptor)
+                fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                reason = f"An agent runs in {as_word(str(self.folder))} already"
+                raise ExplainedError("agent.running", reason, "One is enough for all terminals.") from None
+            except OSError:
+                pass  # a file system without locks; two agents only say everything twice
+            yield
+
+    @property
+    def is_running(self) -> bool:
+        try:
+            with self.running():
+                return False
+        except ExplainedError:
+            return True
+
     def _read_path(self, fields: Fields, name: str) -> Path:
-        return self.folder / os.path.expanduser(fields.text(name))
+        return self.folder / os.path.expanduser(_read_name_of_file(fields, name))
 
     def _find_path(self, fields: Fields, name: str) -> Path | None:
         return self._read_path(fields, name) if name in fields else None
 
     def _find_source(self, fields: Fields, name: str) -> str | None:
-        return resolve_source(fields.text(name), self.folder) if name in fields else None
+        return resolve_source(_read_name_of_file(fields, name), self.folder) if name in fields else None
 
     def _spell(self, value: object) -> str:
         """Write TOML, of which this JSON is a part.  Files in the home are named so that it can be moved."""
         if isinstance(value, str | Path):
             value = str(value).removeprefix(f"{self.folder}/")
         return json.dumps(value, ensure_ascii=False)
+
+
+def _read_name_of_file(fields: Fields, name: str) -> str:
+    if "\0" in fields.text(name):
+        raise fields.invalid_field(name, "the name of a file")
+    return fields.text(name)

@@ -9,18 +9,19 @@ from collections.abc import Callable, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
-from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject, read_payload_about
-from quorumseal.kernel.statements import MAX_OPEN_TIME, Approval, Decision, Rejection, Request, Statement
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.statements import MAX_OPEN_TIME, Decision, Rejection, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.document import canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.refusal import Refusal
 from quorumseal.rules.admission import admit
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.cases import cases_of, load_case
+from quorumseal.rules.cases import Case, load_case
 from quorumseal.rules.history import History
-from quorumseal.rules.notes import Block, Extension, Reminder, Report, attachments_of
+from quorumseal.rules.notes import attachments_of
 from quorumseal.rules.state import LogState
+from quorumseal.rules.statements import read_statement
 from quorumseal.rules.step import has_arrived
 from quorumseal.value import Value
 from quorumseal.wire.link import Link
@@ -46,7 +47,7 @@ class Journal:
         self._replica, self._file, self._warn = replica, replica.file, warn
 
     def keep(self, envelope: Envelope, attachments: Sequence[Attachment]) -> KeptStatement:
-        kept = KeptStatement(envelope=envelope, statement=read_statement(envelope))
+        kept = KeptStatement(envelope=envelope, statement=read_statement(envelope.payload))
         row = kept.statement.digest, canonical_json(envelope.to_json())
         with self._file.writing():
             keep_attachments(self._file, attachments)
@@ -59,7 +60,7 @@ class Journal:
         for (data,) in self._file.run("SELECT envelope FROM journal ORDER BY rowid"):
             try:
                 envelope = Envelope.read(Fields(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
-                kept = KeptStatement(envelope=envelope, statement=read_statement(envelope))
+                kept = KeptStatement(envelope=envelope, statement=read_statement(envelope.payload))
             except Refusal:
                 raise damaged(self._file.home) from None
             if has_arrived(envelope, self._replica):
@@ -79,11 +80,14 @@ class Journal:
 
     def send_again(self, state: LogState, link: Link, *, at: datetime) -> bool:
         """Send what can still matter, and drop the rest; return whether the log may have grown."""
-        has_sent = False
+        has_sent, on_their_way = False, set[str]()
         for kept in self.unarrived():
-            if not self._can_matter(kept, state, at):
+            statement = kept.statement
+            follows_its_request = isinstance(statement, Decision) and statement.request in on_their_way
+            if not follows_its_request and not self._can_matter(kept, state, at):
                 self._drop(kept, at)
                 continue
+            on_their_way.add(statement.digest)
             try:
                 self.send(kept, link)
                 has_sent = True
@@ -119,27 +123,17 @@ class Journal:
 
     def _drop(self, kept: KeptStatement, at: datetime) -> None:
         statement, what = kept.statement, self.describe(kept)
-        if isinstance(statement, Rejection) and (request := _find_request(statement, self._replica)):
-            cases = cases_of(self._replica, request.product, request.version)
-            if any(each.request == request and each.is_committed for each in cases):
-                show = self._file.home.command(f"show {request.product}@{request.version}")
-                self._warn(f"Your {what} never reached the log, and it was APPROVED without it: {show}")
-                if at - statement.signed_at > _MAX_ALARM_TIME:
-                    self._forget(kept)
+        case = _find_case(statement, self._replica) if isinstance(statement, Rejection) else None
+        if case is not None and case.is_committed:
+            self._warn(f"Your {what} never reached the log, and it was APPROVED. Tell your colleagues.")
+            if at - case.chain[-1].entry.at < _MAX_ALARM_TIME:
                 return
-        self._warn(f"Your {what} never reached the log, and can no longer count.")
+        else:
+            self._warn(f"Your {what} never reached the log, and can no longer count.")
         self._forget(kept)
 
     def _forget(self, kept: KeptStatement) -> None:
         self._file.run("DELETE FROM journal WHERE digest = ?", kept.statement.digest)
-
-
-def read_statement(envelope: Envelope) -> Statement:
-    """Return what an envelope says, whoever signed it and whatever its subjects."""
-    fields = Fields(read_json(envelope.payload, max_bytes=MAX_DOCUMENT_BYTES))
-    kinds: tuple[type[Statement], ...] = Request, Approval, Rejection, Extension, Reminder, Report, Block
-    subjects = [Subject.read(each) for each in fields.objects("subject")]
-    return read_payload_about(envelope.payload, dict.fromkeys(kinds, subjects))
 
 
 def describe_statement(statement: Statement, history: History) -> str:
@@ -147,12 +141,12 @@ def describe_statement(statement: Statement, history: History) -> str:
     kind = type(statement).__name__.lower()
     if isinstance(statement, Request):
         return f"{kind} for {statement.product} {statement.version}"
-    request = _find_request(statement, history) if isinstance(statement, Decision) else None
-    return f"{kind} of {request.product} {request.version}" if request else kind
+    case = _find_case(statement, history) if isinstance(statement, Decision) else None
+    return f"{kind} of {case.request.product} {case.request.version}" if case else kind
 
 
-def _find_request(decision: Decision, history: History) -> Request | None:
+def _find_case(decision: Decision, history: History) -> Case | None:
     try:
-        return load_case(history, decision.request).request
+        return load_case(history, decision.request)
     except Refusal:
         return None

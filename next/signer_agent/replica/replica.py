@@ -46,13 +46,16 @@ class Replica:
     def refresh(self) -> LogState | None:
         """Take note of what other processes have kept."""
         for size, data in self.file.run("SELECT size, data FROM snapshot WHERE size != ?", self._size):
-            before, self._size = self._size, size
+            self._size = size
             try:
                 self.state = read_snapshot(data, self)
             except Refusal:
-                self._size = before
+                self.forget_state()
                 raise damaged(self.file.home) from None
         return self.state
+
+    def forget_state(self) -> None:
+        self.state, self._size = None, 0
 
     def find(self, label: str, *, newest: int | None = None, before: int | None = None) -> Sequence[Logged]:
         rows = self.file.run(
@@ -111,8 +114,10 @@ class Replica:
         """Return all logs up to the state, the oldest first."""
         found = []
         for origin, first in self.file.run("SELECT * FROM logs WHERE first < ? ORDER BY first", self._size):
-            size, _, note = self._find_checkpoint(origin, self._size - first)[0]
-            found.append(KeptLog(origin=origin, first=first, size=size, checkpoint=note))
+            for size, _, note in self._find_checkpoint(origin, self._size - first):
+                found.append(KeptLog(origin=origin, first=first, size=size, checkpoint=note))
+        if sum(log.size for log in found) != self._size:
+            raise damaged(self.file.home)
         return found
 
     def tree_at(self, log: KeptLog, size: int) -> Frontier:

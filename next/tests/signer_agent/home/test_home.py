@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: Apache-2.0
+from pathlib import Path
+
+import pytest
+
+from quorumseal.value import replace
+from signer_agent.home.home import AgentSettings, Home
+from tests.stage.agents import code_of
+
+SHORTEST = (
+    'name = "alice"\norganisation = "acme"\ncoordinator = "acme.example:7443"\nagent_key = "agent.key"\n'
+)
+
+
+def test_the_option_goes_before_the_environment_and_stays_in_commands(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setenv("HOME", "/people/alice")
+    monkeypatch.delenv("QUORUMSEAL_HOME", raising=False)
+    assert Home.find(None).folder == Path("/people/alice/.quorumseal")
+    monkeypatch.setenv("QUORUMSEAL_HOME", "/named")
+    assert (Home.find(None).folder, Home.find(None).command("list")) == (Path("/named"), "quorumseal list")
+    assert Home.find("/my home").command("list") == "quorumseal list --home '/my home'"
+
+
+def test_settings_are_read_back_also_from_a_home_that_was_moved(tmp_path: Path) -> None:
+    home = Home(tmp_path / "home")
+    settings = AgentSettings(
+        name="alice",
+        organisation="acme",
+        coordinator="acme.example:7443",
+        key="ssh-agent:SHA256:abc",
+        next_key='/keys/"ä\\\N{KEY}',
+        agent_key=home.folder / "agent.key",
+        fetch=("https://acme.example/",),
+        approve_matching=True,
+    )
+    home.write_settings(settings)
+    assert (home.read_settings(), home.folder.stat().st_mode & 0o777) == (settings, 0o700)
+    moved = Home(home.folder.rename(tmp_path / "moved"))
+    assert moved.read_settings() == replace(settings, agent_key=moved.folder / "agent.key")
+
+
+def test_the_tables_of_add_ons_outlast_a_change(tmp_path: Path) -> None:
+    home = Home(tmp_path)
+    home.settings_file.write_text(f"{SHORTEST}[gate]\nport = 1\n")
+    home.write_settings(replace(home.read_settings(), coordinator="other:1"))
+    assert home.read_settings().coordinator == "other:1"
+    assert home.settings_file.read_text().endswith("\n[gate]\nport = 1\n")
+
+
+@pytest.mark.parametrize(
+    ("files", "code"),
+    [
+        ({}, "usage.home"),
+        ({"agent.toml": SHORTEST, "state/journal.sqlite": ""}, "home.format"),
+        ({"agent.toml": SHORTEST + "colour = 1"}, "usage.settings"),
+        ({"agent.toml": SHORTEST.replace("alice", "Alice")}, "usage.settings"),
+        ({"agent.toml": SHORTEST + 'key = "a\\u0000"'}, "usage.settings"),
+        ({"agent.toml": SHORTEST, "trust.json": "{}"}, "home.trust"),
+        ({"agent.toml": SHORTEST}, None),
+    ],
+)
+def test_a_home_that_cannot_be_used_is_refused(
+    tmp_path: Path, files: dict[str, str], code: str | None
+) -> None:
+    (tmp_path / "state").mkdir()
+    for name, text in files.items():
+        (tmp_path / name).write_text(text)
+    assert code_of(lambda: (Home(tmp_path).read_settings(), Home(tmp_path).read_trust())) == code
+
+
+def test_one_home_has_one_running_agent(tmp_path: Path) -> None:
+    with Home(tmp_path).running():
+        assert Home(tmp_path).is_running
+    assert not Home(tmp_path).is_running

@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: Apache-2.0
+"""carol's machine has no network, and dan carries the files."""
+
+from pathlib import Path
+
+import pytest
+
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.notes import DecisionNotes
+from quorumseal.wire.parcels import ForkProof, SignedItem, read_parcel
+from signer_agent.agent import Agent
+from signer_agent.parcel_link import ParcelLink
+from signer_agent.parcels import deliver_parcel, write_copy
+from signer_agent.replica import replica
+from tests.stage.agents import Laptops, branch_of, code_of
+from tests.stage.documents import approval, sign
+from tests.stage.office import ROLES
+
+REASON = Attachment.of(b"looks good", salt=bytes(16))
+NOTES = DecisionNotes(reason=REASON.digest).to_json()
+
+
+@pytest.fixture(autouse=True)
+def small_pages_in_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr(replica, "_MAX_PAGE_BYTES", 2000)
+
+
+def carried(laptops: Laptops, out: str | None = "signed") -> Agent:
+    write_copy(laptops.open("dan"), "log")
+    carol = laptops.open("carol", ParcelLink("log", out))
+    carol.sync()
+    return carol
+
+
+def deliver(laptops: Laptops) -> list[tuple[str, str | None]]:
+    delivered = deliver_parcel(laptops.open("dan"), "signed")
+    return [(each.what, each.refusal and each.refusal.code) for each in delivered if each.statement]
+
+
+def test_an_air_gapped_signer_reads_approves_and_witnesses(laptops: Laptops) -> None:
+    office = laptops.office
+    asked = office.approve(office.ask(), "alice", notes=NOTES)
+    laptops.link.attachments, laptops.link.proposals = {REASON.digest: REASON}, [office.propose("alice")]
+    carol = carried(laptops)
+    assert carol.state == office.state
+    assert carol.attachments([REASON.digest]) == {REASON.digest: REASON}
+    assert [*carol.link.get_pending().proposals] == laptops.link.proposals
+
+    carol.send(approval("carol", asked, office.now, ROLES), ())
+    carol.sync()
+    assert deliver(laptops) == deliver(laptops) == [("carol's approval of widget 1.0", None)]
+    assert not office.case(asked).is_witnessed
+    assert carried(laptops).journal.unarrived() == []
+    deliver(laptops)
+    assert office.case(asked).is_witnessed
+
+
+def test_a_lost_file_is_written_again_even_for_a_request_and_its_approval(laptops: Laptops) -> None:
+    laptops.office.release()
+    office, carol = laptops.office, carried(laptops)
+    asked = office.draft("carol", "hold")
+    carol.send(sign(asked, "carol"), ())
+    carol.send(approval("carol", asked, office.now, ROLES, notes=NOTES), [REASON])
+    Path("signed").unlink()
+    carol.sync()
+    assert [code for _, code in deliver(laptops)] == [None, None]
+    assert laptops.link.attachments == {REASON.digest: REASON}
+
+
+def test_a_parcel_may_be_old_or_lead_into_a_new_log(laptops: Laptops) -> None:
+    write_copy(laptops.open("dan"), "old")
+    laptops.office.release()
+    carried(laptops, None)
+    laptops.office.release("2.0")
+    laptops.link.start_new_log()
+    assert carried(laptops, None).state == laptops.office.state
+    assert laptops.open("carol", ParcelLink("old", None)).sync() == laptops.office.state
+    assert laptops.open("bob", ParcelLink("log", None)).sync() == laptops.office.state
+
+
+@pytest.mark.parametrize("requests", [1, 9])
+def test_a_parcel_of_another_history_proves_a_fork(laptops: Laptops, requests: int) -> None:
+    other = branch_of(laptops.office)
+    laptops.office.release()
+    laptops.synced("rita")
+    for number in range(requests):
+        other.ask(version=f"2.{number}")
+    laptops.link.office = other
+    write_copy(laptops.open("dan"), "log")
+    assert code_of(laptops.open("rita", ParcelLink("log", None)).sync) == "log.fork"
+
+    laptops.link.is_down = True
+    write_copy(laptops.open("rita"), "proof")
+    assert any(isinstance(each, ForkProof) for each in read_parcel("proof"))
+
+
+@pytest.mark.parametrize(
+    ("out", "code"), [(None, "usage.arguments"), ("log", "usage.arguments"), ("notes", "parcel.unknown")]
+)
+def test_no_key_is_opened_while_there_is_no_place_for_its_signature(
+    laptops: Laptops, out: str | None, code: str
+) -> None:
+    Path("notes").write_text("mine")
+    write_copy(laptops.open("dan"), "log")
+    assert code_of(laptops.open("carol", ParcelLink("log", out)).open_signing_key) == code
+
+
+def test_a_delivery_that_the_log_lacks_is_no_delivery_and_half_a_file_is_not_sent(laptops: Laptops) -> None:
+    office = laptops.office
+    asked = office.ask()
+    carried(laptops).send(approval("carol", asked, office.now, ROLES), ())
+    laptops.link.take = lambda _: None
+    assert deliver(laptops) == [("carol's approval of widget 1.0", "log.withheld")]
+
+    assert isinstance([*read_parcel("signed")][-1], SignedItem)
+    Path("signed").write_bytes(Path("signed").read_bytes()[:-3])
+    assert code_of(lambda: deliver(laptops)) == "parcel.damaged"
+    assert laptops.link.calls.count("submit") == 1

@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+import sqlite3
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.rules.attachments import Attachment
+from quorumseal.value import replace
+from signer_agent.replica import database
+from tests.stage.agents import Laptops, code_of
+from tests.stage.documents import rejection, sign
+from tests.stage.office import ROLES
+
+
+def running(statement: str) -> Callable[[Path], None]:
+    def change(file: Path) -> None:
+        with closing(sqlite3.connect(file, isolation_level=None)) as connection:
+            connection.execute(statement)
+
+    return change
+
+
+FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
+    "no database": (lambda file: file.write_bytes(b"junk" * 1000), "home.damaged"),
+    "cut short": (lambda file: file.write_bytes(file.read_bytes()[:10_000]), "home.damaged"),
+    "another program's": (running("PRAGMA application_id = 7"), "home.damaged"),
+    "newer": (running("PRAGMA user_version = 2"), "home.format"),
+    "a broken snapshot": (running("UPDATE snapshot SET data = x'00'"), "home.damaged"),
+    "a broken entry": (running("UPDATE entries SET data = x'00'"), "home.damaged"),
+    "lost entries": (running("DELETE FROM entries"), "home.damaged"),
+    "lost checkpoints": (running("DELETE FROM checkpoints"), "home.damaged"),
+}
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_a_replica_that_cannot_be_used_is_refused_and_may_be_moved_away(laptops: Laptops, fault: str) -> None:
+    laptops.synced("dan").close()
+    file, (spoil, code) = laptops.home("dan").replica_file, FAULTS[fault]
+    spoil(file)
+    assert code_of(lambda: laptops.synced("dan")) == code
+    file.rename(file.with_suffix(".old"))
+    assert laptops.synced("dan").state == laptops.office.state
+
+
+def test_a_replica_of_another_root_is_never_shown(laptops: Laptops) -> None:
+    laptops.synced("dan").home.write_trust(replace(laptops.office.trust, root=FIRST_HEAD))
+    dan = laptops.open("dan")
+    assert [code_of(each) for each in (dan.sync_if_possible, lambda: dan.state)] == ["home.foreign"] * 2
+
+
+def test_all_files_are_their_owners_alone(laptops: Laptops) -> None:
+    home = laptops.synced("alice").home
+    assert [each for each in home.folder.iterdir() if each.stat().st_mode & 0o077] == [home.trust_file]
+
+
+def test_a_full_disk_loses_nothing_and_nothing_is_sent_that_was_not_kept(laptops: Laptops) -> None:
+    office, asked = laptops.office, laptops.office.ask()
+    dan, laptops.link.is_down = laptops.synced("dan"), True
+    assert code_of(lambda: dan.send(rejection("dan", asked, office.now, ROLES), ()))
+    laptops.link.is_down = False
+    dan.replica.file.run("PRAGMA max_page_count = 1")
+    office.force("note", {"text": "x" * 100_000})
+    large = Attachment(data=bytes(100_000))
+    assert code_of(lambda: dan.send(sign(office.draft("dan"), "dan"), [large])) == "home.cannot_write"
+    assert code_of(dan.sync) == "home.cannot_write"
+    assert laptops.link.calls.count("submit") == 1
+    assert not laptops.synced("dan").state.open
+
+
+def test_a_process_that_never_gives_up_the_lock_is_named(
+    laptops: Laptops, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(database, "_MAX_LOCK_SECONDS", 0)
+    with laptops.open("dan").replica.file.writing():
+        assert code_of(lambda: laptops.synced("dan")) == "home.busy"

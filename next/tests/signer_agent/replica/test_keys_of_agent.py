@@ -1,0 +1,21 @@
+# SPDX-License-Identifier: Apache-2.0
+from quorumseal.value import replace
+from tests.stage.agents import Laptops, code_of, write_key
+from tests.stage.documents import signer
+from tests.stage.keys import key, secret
+
+
+def test_the_next_key_takes_over_once_the_policy_lists_it(laptops: Laptops) -> None:
+    home, office = laptops.home("rita"), laptops.office
+    settings = replace(home.read_settings(), next_key=str(home.folder / "next.key"))
+    home.write_settings(settings)
+    assert laptops.synced("rita").listed_key() == key("rita")  # the next one is not even there
+
+    others = [each for each in office.state.policy.signers if each.name != "rita"]
+    office.change(signers=(*others, signer("rita/next", "managers")))
+    assert code_of(laptops.synced("rita").listed_key) == "usage.file"
+    write_key(home.folder / "next.key", "rita/next")
+    assert laptops.synced("rita").open_signing_key().public == secret("rita/next").public
+
+    home.write_settings(replace(settings, next_key=None))
+    assert code_of(laptops.synced("rita").listed_key) == "key.unlisted"

@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+import pytest
+
+from quorumseal.refusal import Refusal
+from signer_agent.agent import Agent
+from tests.stage.agents import Laptops, branch_of, code_of
+from tests.stage.documents import approval
+from tests.stage.office import ROLES
+
+
+def test_the_last_approver_ends_with_the_release_witnessed_in_four_calls(laptops: Laptops) -> None:
+    office = laptops.office
+    asked = office.approve(office.ask(), "alice")
+    carol = laptops.synced("carol")
+    laptops.link.calls.clear()
+    state = carol.send(approval("carol", asked, office.now, ROLES), ())
+    assert laptops.link.calls == ["submit", "read", "cosign", "read"]
+    assert state == office.state
+    assert office.case(asked).is_witnessed
+
+
+def test_nothing_is_cosigned_that_helps_nobody(laptops: Laptops) -> None:
+    laptops.synced("dan")
+    assert laptops.link.cosigned == []
+    laptops.synced("alice")
+    laptops.office.ask()
+    laptops.synced("alice")
+    assert len(laptops.link.cosigned) == 1
+
+
+def test_a_refused_cosignature_stops_no_command(laptops: Laptops, capsys: pytest.CaptureFixture[str]) -> None:
+    def refuse(_note: bytes) -> None:
+        raise Refusal("coordinator.refused")
+
+    laptops.link.cosign = refuse  # type: ignore[method-assign, assignment]
+    assert laptops.open("alice").sync() == laptops.office.state
+    assert "cosignature" in capsys.readouterr().err
+
+
+def without_replica(laptops: Laptops, agent: Agent) -> Agent:
+    agent.close()
+    agent.home.replica_file.unlink()
+    return laptops.open(agent.settings.name)
+
+
+@pytest.mark.parametrize(("more_entries", "code"), [(0, "log.behind"), (9, "log.fork")])
+def test_a_witness_that_lost_its_replica_cosigns_no_other_history(
+    laptops: Laptops, more_entries: int, code: str
+) -> None:
+    office = laptops.office
+    asked = office.ask()
+    without_veto = branch_of(office)
+    office.reject(asked, "dan")
+    office.release("2.0", witness="")
+    alice = without_replica(laptops, laptops.synced("alice"))
+
+    without_veto.approve(asked)
+    for _ in range(more_entries):
+        without_veto.force("note")
+    laptops.link.office = without_veto
+    assert code_of(alice.sync) == code
+    assert len(laptops.link.cosigned) == 1
+    assert bool(alice.replica.forks()) == (code == "log.fork")
+
+
+def test_it_goes_on_with_the_same_history_and_in_a_new_log(laptops: Laptops) -> None:
+    alice = without_replica(laptops, laptops.synced("alice"))
+    laptops.office.release(witness="")
+    alice.sync()
+    laptops.link.start_new_log()
+    alice.sync()
+    assert len(laptops.link.cosigned) == 3
+
+
+def test_a_witness_that_cannot_read_what_it_cosigned_does_not_start_afresh(laptops: Laptops) -> None:
+    laptops.home("alice").cosigned_file.write_bytes(b"")
+    assert code_of(laptops.open("alice").sync) == "home.damaged"
+    assert laptops.link.cosigned == []
+
+
+def test_a_forked_agent_cosigns_neither_history(laptops: Laptops) -> None:
+    one, other = laptops.office, branch_of(laptops.office)
+    one.release(witness="")
+    other.release("2.0", witness="")
+    alice = laptops.open("alice")
+    alice.read_unconfirmed()
+    for laptops.link.office in other, one:
+        assert code_of(alice.sync) == "log.fork"
+    assert laptops.link.cosigned == []
