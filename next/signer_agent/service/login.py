@@ -35,7 +35,7 @@ def start_at_login(home: Home) -> Path:
         file, domain = Path.home() / "Library" / "LaunchAgents" / f"{name}.plist", f"gui/{os.getuid()}"
         _write(file, write_plist(name, program, home.folder / "agent.log"))
         _succeeds("launchctl", "bootout", f"{domain}/{name}")  # it fails if none was running
-        steps = [("launchctl", "bootstrap", domain, str(file))]
+        steps: list[tuple[str, ...]] = [("launchctl", "bootstrap", domain, str(file))]
     else:
         settings = Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config")
         file = settings / "systemd" / "user" / f"{name}.service"

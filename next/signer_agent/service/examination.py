@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The agent's part of ``doctor``: all that could keep its owner from signing.  It asks for no passphrase."""
+
+import stat
+from collections.abc import Callable, Iterable, Iterator
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+from typing import Final
+
+from quorumseal.cli.diagnoses import Diagnosis, fine, refused, warning, wrong
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Rejection
+from quorumseal.keys.key_files import read_secret
+from quorumseal.keys.sources import SSH_AGENT, open_key, read_public_key
+from quorumseal.keys.ssh_agent import is_forwarded
+from quorumseal.refusal import Refusal
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.times import day_text
+from signer_agent.agent import Agent
+from signer_agent.home.home import Home
+from signer_agent.replica.troubles import damaged
+from signer_agent.replica.witness import find_witness_name
+
+RENEW_WITHIN: Final = timedelta(days=30)
+
+
+def examine(folder: Path) -> Iterator[Diagnosis]:
+    is_usual = folder.absolute() == Home.find(None).folder
+    with Agent(Home.find(None if is_usual else str(folder))) as agent:
+        for part in _examine_files, _examine_key_sources, _examine_coordinator:
+            yield from _try(part, agent)
+        if agent.replica.state is not None:
+            for part in _examine_journal, _examine_listing, _examine_witness, _examine_policy:
+                yield from _try(part, agent)
+
+
+def _try(part: Callable[[Agent], Iterable[Diagnosis]], agent: Agent) -> Iterator[Diagnosis]:
+    """One fault must not hide the others."""
+    try:
+        yield from part(agent)
+    except Refusal as refusal:
+        yield refused(refusal)
+
+
+def _examine_files(agent: Agent) -> Iterator[Diagnosis]:
+    folder = as_word(str(agent.home.folder))
+    if agent.home.folder.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
+        yield wrong(f"Others can replace the files in {folder}", "Close it", f"chmod 700 {folder}")
+    if agent.replica.file.run("PRAGMA quick_check") != [("ok",)]:
+        raise damaged(agent.home)
+    yield fine("Your copy of the log is sound")
+
+
+def _examine_key_sources(agent: Agent) -> Iterator[Diagnosis]:
+    settings = agent.settings
+    if settings.passphrase_file is not None:
+        read_secret(str(settings.passphrase_file))
+    for source in filter(None, (settings.key, settings.next_key)):
+        public = read_public_key(source)
+        if not public.is_plain:
+            open_key(source, bytes)  # refuses one that the ssh-agent lacks
+        if (source.startswith(SSH_AGENT) or not public.is_plain) and is_forwarded():
+            says = "Your ssh-agent may be forwarded, so root on this machine could sign as you"
+            yield warning(says, "Sign on the machine that has the key.")
+        yield fine(f"The key {as_word(source)} is at hand")
+
+
+def _examine_coordinator(agent: Agent) -> Iterator[Diagnosis]:
+    """It also refuses a clock that is off."""
+    agent.sync()
+    yield fine("The coordinator answers, and its log fits your copy")
+
+
+def _examine_journal(agent: Agent) -> Iterator[Diagnosis]:
+    for kept in agent.journal.unarrived():
+        says = f"Your {agent.journal.describe(kept)} is not in the log"
+        if isinstance(kept.statement, Rejection):
+            yield wrong(says, "Tell your colleagues yourself, and the operator.")
+        else:
+            yield warning(says, "Each command sends it again. If it stays so, tell the operator.")
+    if agent.replica.forks() and not agent.replica.is_forked:
+        command = agent.home.command("fetch --log log.parcel")
+        yield warning("An earlier log had two histories", "See that your auditor has the proof", command)
+
+
+def _examine_listing(agent: Agent) -> Iterator[Diagnosis]:
+    settings, blocked = agent.settings, agent.state.blocked
+    if settings.key is None:
+        return
+    key = agent.listed_key()
+    if key.id in blocked or Key.of(agent.open_agent_key().public).id in blocked:
+        yield wrong("Your key is blocked", "Ask a colleague for an invitation, and join in a new home.")
+    else:
+        yield fine(f"The policy lists your key for {settings.name}")
+    if settings.next_key is not None and Key.of(read_public_key(settings.next_key)) != key:
+        yield warning("Your next key is not listed yet", "Ask the root to run quorumseal policy sign.")
+
+
+def _examine_witness(agent: Agent) -> Iterator[Diagnosis]:
+    if find_witness_name(agent.state, agent.open_agent_key()) is None:
+        yield fine("Your agent is no witness")
+    elif agent.home.is_running:
+        yield fine("Your agent is a witness, and runs")
+    else:
+        yield fine("Your agent is a witness whenever you run a command")
+
+
+def _examine_policy(agent: Agent) -> Iterator[Diagnosis]:
+    state, at = agent.state, datetime.now(UTC)
+    renew = agent.home.command("policy edit --renew")
+    if state.policy.expires <= at:
+        yield wrong(f"The policy expired on {day_text(state.policy.expires)}", "Renew it", renew)
+    elif state.policy.expires - at < RENEW_WITHIN:
+        yield warning(f"The policy expires on {day_text(state.policy.expires)}", "Renew it", renew)
+    else:
+        yield fine(f"The policy lasts until {day_text(state.policy.expires)}")

@@ -1,0 +1,100 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A machine approves by itself only a plain release whose bytes it has, and of which nothing warns."""
+
+import time
+from typing import Final
+
+from quorumseal.artifacts.finder import find_artifacts
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Decision
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import Refusal
+from quorumseal.rules.cases import Case, cases_of
+from quorumseal.rules.turns import whose_turn
+from quorumseal.terminal.foreign_text import as_word, visible
+from quorumseal.terminal.screen import Screen, no_progress
+from signer_agent.agent import Agent
+from signer_agent.releases.approval import Consent, draft_approval, sign_approval
+from signer_agent.releases.files import Files, check_approvable
+from signer_agent.releases.review import private_folder, read_evidence, review_request
+from signer_agent.replica.troubles import explain
+from signer_agent.signing.statements import check_draft
+
+MIN_PAUSE_SECONDS: Final = 15.0
+MAX_PAUSE_SECONDS: Final = 900.0
+"""Between two looks at one request: its own build may still be running."""
+_PLAIN_CONSENT: Final = Consent(
+    yes=True, why=None, despite=frozenset(), checks=frozenset(), roles=frozenset()
+)
+
+
+class MatchingMachine:
+    """It does nothing without ``approve_matching``."""
+
+    def __init__(self, screen: Screen) -> None:
+        self._screen = screen
+        self._put_off: dict[str, tuple[float, float, str]] = {}
+        """By a request's digest: when to look again, after which pause, and why."""
+
+    def check_settings(self, agent: Agent) -> None:
+        if agent.settings.approve_matching and agent.settings.artifacts is None:
+            reason = "approve_matching needs a folder with this machine's own builds"
+            next_step = f"Set artifacts in {as_word(str(agent.home.settings_file))}."
+            raise ExplainedError("usage.settings", reason, next_step)
+
+    def approve_matching(self, agent: Agent) -> None:
+        name = agent.settings.name
+        if not agent.settings.approve_matching:
+            return
+        self.check_settings(agent)
+        if name in agent.state.policy.persons:
+            agent.warn(f"approve_matching does nothing: {name} is a person, and must see what they sign.")
+            return
+        self._put_off = {
+            request: each for request, each in self._put_off.items() if request in agent.state.open
+        }
+        for request in [*agent.state.open]:
+            case, (due, pause, why) = agent.state.open.get(request), self._put_off.get(request, (0, 0, ""))
+            if case is None or time.monotonic() < due or not _is_for_machine(agent, case):
+                continue
+            release = f"{case.request.product} {case.request.version}"
+            try:
+                _approve(agent, case)
+                self._screen.say(Mark.PROVED, f"This machine has the same bytes, and approved {release}.")
+            except Refusal as refusal:
+                reason, pause = (
+                    explain(refusal).reason,
+                    min(max(2 * pause, MIN_PAUSE_SECONDS), MAX_PAUSE_SECONDS),
+                )
+                if reason != why:
+                    self._screen.say(Mark.WARNING, f"This machine has not approved {release}. {reason}.")
+                self._put_off[request] = time.monotonic() + pause, pause, reason
+
+
+def _is_for_machine(agent: Agent, case: Case) -> bool:
+    """People decide on revocations, on break-glass, and on its ratification."""
+    request, invited = case.request, whose_turn(case, agent.state).values()
+    if request.action is not Action.RELEASE or not any(agent.settings.name in names for names in invited):
+        return False
+    unarrived = (each.statement for each in agent.journal.unarrived())
+    if any(isinstance(each, Decision) and each.request == request.digest for each in unarrived):
+        return False
+    others = cases_of(agent.history, request.product, request.version)
+    return not any(each.is_committed and each.request.action is Action.BREAK_GLASS for each in others)
+
+
+def _approve(agent: Agent, case: Case) -> None:
+    request = case.request
+    draft = draft_approval(agent, request, _PLAIN_CONSENT)
+    check_draft(agent, draft, about=request)
+    # Neither the present folder nor a download: the requester's own copy always matches.
+    files = Files(hashed=tuple(find_artifacts(request, (), [str(agent.settings.artifacts)], no_progress)))
+    check_approvable(files, "")
+    with private_folder() as folder:
+        review = review_request(agent, request, files, read_evidence(agent, case), folder)
+    if review.warnings:
+        raise ExplainedError("review.warnings", visible(review.warnings[0].says), "")
+    if unmade := sorted(draft.checks - review.passed):
+        raise ExplainedError("review.checks", f"No program here makes the check {unmade[0]}", "")
+    sign_approval(agent, draft, review, None)

@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal agent run``."""
+
+import random
+import signal
+import sys
+import threading
+import time
+from argparse import ArgumentParser, Namespace
+from contextlib import closing, suppress
+from functools import partial
+from typing import Final
+
+from quorumseal.cli.refusals import Exit, draw_refusal
+from quorumseal.cli.table import AGENT_SERVICES
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import Refusal
+from quorumseal.seams.host import start_services
+from quorumseal.terminal.screen import Screen, print_json
+from signer_agent.agent import Agent, add_home_option
+from signer_agent.home.home import Home
+from signer_agent.host import HostingAgent
+from signer_agent.replica.troubles import explain
+from signer_agent.service.machine import MatchingMachine
+from signer_agent.service.watch import Watch
+
+ABOUT: Final = """\
+Keep reading the log, cosign it, and say what waits for you. Releases are then
+published at once, whoever approves last. It outlasts outages, and opens no
+signing key, unless it is a machine's with approve_matching in its settings."""
+
+POLL_SECONDS: Final = 50.0
+MIN_ROUND_SECONDS: Final = 0.5
+"""So that a coordinator that never waits cannot keep this machine busy."""
+MAX_PAUSE_SECONDS: Final = 30.0
+_MAX_STOP_SECONDS: Final = 5.0
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("--once", action="store_true", help="do it once, and end")
+    add_home_option(parser)
+
+
+def run(arguments: Namespace) -> int:
+    home, screen = Home.find(arguments.home), Screen(sys.stderr if arguments.json else sys.stdout)
+    watch, machine = Watch(screen), MatchingMachine(screen)
+    with Agent(home) as agent:
+        _ = agent.trust, agent.open_agent_key()
+        machine.check_settings(agent)
+        if arguments.once:
+            _work(agent, watch, machine, wait_seconds=0)
+    if not arguments.once:
+        _serve(home, screen, watch, machine)
+    if arguments.json:
+        print_json({"done": True, "waiting": watch.waiting})
+    return Exit.DONE
+
+
+def _work(agent: Agent, watch: Watch, machine: MatchingMachine, *, wait_seconds: float) -> None:
+    agent.sync(wait_seconds=wait_seconds)
+    machine.approve_matching(agent)
+    watch.look(agent)
+
+
+def _serve(home: Home, screen: Screen, watch: Watch, machine: MatchingMachine) -> None:
+    """Either signal ends it wherever it is: all that it writes is written whole or not at all."""
+    stop = threading.Event()
+    with home.running(), closing(HostingAgent(partial(Agent, home))) as host:
+        usual = signal.signal(signal.SIGTERM, signal.default_int_handler)
+        services = start_services(AGENT_SERVICES, host, stop)
+        with suppress(KeyboardInterrupt):
+            _keep_working(home, screen, watch, machine)
+        signal.signal(signal.SIGTERM, usual)
+        stop.set()
+        for service in services:
+            service.join(_MAX_STOP_SECONDS)
+
+
+def _keep_working(home: Home, screen: Screen, watch: Watch, machine: MatchingMachine) -> None:
+    """Open the agent anew after each failure: ``join`` may have written another address meanwhile."""
+    trouble, pause = None, MIN_ROUND_SECONDS
+    while True:
+        try:
+            with Agent(home) as agent:
+                _work(agent, watch, machine, wait_seconds=0)
+                if trouble is not None:
+                    screen.say(Mark.FACT, "Your agent reads the log again.")
+                trouble = None
+                while home.read_settings() == agent.settings:
+                    began = time.monotonic()
+                    _work(agent, watch, machine, wait_seconds=POLL_SECONDS * _jitter())
+                    pause = MIN_ROUND_SECONDS
+                    time.sleep(max(0, began + MIN_ROUND_SECONDS - time.monotonic()))
+        except Refusal as refusal:
+            if refusal.code != trouble:
+                draw_refusal(explain(refusal))
+            trouble, pause = refusal.code, min(2 * pause, MAX_PAUSE_SECONDS)
+            time.sleep(pause * _jitter())
+
+
+def _jitter() -> float:
+    """A thousand agents must not all come back in the same second."""
+    return random.uniform(0.5, 1)  # noqa: S311 - it spreads load, and guards nothing
