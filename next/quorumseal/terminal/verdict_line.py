@@ -8,6 +8,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import NextStep, Record, RequestRecord, State, Task
 from quorumseal.rules.cases import Ending
+from quorumseal.rules.declarations import MIN_TIME_BETWEEN_REMINDERS
 from quorumseal.rules.standing import Condition
 from quorumseal.terminal.times import distance_text, time_text
 from quorumseal.terminal.words import MAX_LISTED_NAMES, count_text, names_text
@@ -128,10 +129,14 @@ def next_commands(record: Record, viewer: Viewer) -> list[tuple[str, str]]:
 
 def _commands_for(step: NextStep, record: Record, viewer: Viewer) -> Iterator[tuple[str, str, str]]:
     is_mine = viewer.name in step.who
+    # A reminder that comes sooner after the last would be refused.
+    is_quiet = all(each.at + MIN_TIME_BETWEEN_REMINDERS <= record.as_of for each in record.timeline)
     match step.do:
         case Task.DECIDE if is_mine:
             yield "Approve it, or reject:", "approve", ""
-        case Task.DECIDE if step.request and viewer.name == record.request(step.request).requester:
+        case Task.DECIDE if (
+            is_quiet and step.request and viewer.name == record.request(step.request).requester
+        ):
             yield f"Remind {names_text(step.who, limit=3)}:", "remind", ""
         case Task.DECIDE | Task.WITNESS:
             yield "Wait for it:", "wait", ""

@@ -6,12 +6,13 @@ from collections.abc import Sequence
 
 from quorumseal.cli.dialogue import add_yes_option, ask, confirm, declined
 from quorumseal.cli.refusals import ExplainedError
+from quorumseal.governance.plan import EVERYONE
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval, Decision, Rejection, Request, Statement
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.record.findings import Finding, write_findings
 from quorumseal.record.marks import Mark
-from quorumseal.refusal import FormatError
+from quorumseal.refusal import FormatError, Refusal
 from quorumseal.rules import labels
 from quorumseal.rules.notes import DecisionNotes, RequestNotes, check_notes
 from quorumseal.rules.state import case_of
@@ -22,6 +23,7 @@ from signer_agent.agent import Agent
 from signer_agent.releases.desk import Desk
 from signer_agent.releases.files import FILES_MISSING
 from signer_agent.releases.review import Review
+from signer_agent.replica.troubles import explain
 from signer_agent.signing.statements import attach, check_draft, now, sign_and_send, sign_draft
 from signer_agent.signing.texts import attach_text, read_text
 
@@ -94,10 +96,16 @@ def approved_roles(agent: Agent, request: Request) -> frozenset[str]:
 def check_may_approve(agent: Agent, draft: Approval, request: Request) -> None:
     """That a request stands in the log proves only that the coordinator took it."""
     check_draft(agent, draft, about=request)
-    check_notes(request, RequestNotes)
-    check_version(request, agent.state, agent.history, at=now())
-    if request.action is Action.BREAK_GLASS:
-        check_quota(request.product, agent.state, agent.history, at=now())
+    try:
+        check_notes(request, RequestNotes)
+        check_version(request, agent.state, agent.history, at=now())
+        if request.action is Action.BREAK_GLASS:
+            check_quota(request.product, agent.state, agent.history, at=now())
+    except Refusal as refusal:
+        next_step = "It should not be open. Ask the operator why it is, and tell your auditor."
+        explained = ExplainedError(refusal.code, explain(refusal).reason, next_step)
+        explained.lead = "Nothing was signed, because this request breaks a rule"
+        raise explained from None
 
 
 def draft_approval(agent: Agent, request: Request, consent: Consent) -> Approval:
@@ -128,11 +136,11 @@ def state_checks(desk: Desk, draft: Approval, review: Review, consent: Consent) 
 
 
 def approval_words(drafts: Sequence[Approval]) -> str:
-    """Return ``for security, stating the check scan``."""
-    roles = sorted({role for each in drafts for role in each.roles})
+    """Return `` for security, stating that you checked scan``."""
+    roles = sorted({role for each in drafts for role in each.roles} - {EVERYONE})
     checks = sorted({check for each in drafts for check in each.checks})
     stating = f", stating that you checked {names_text(checks, limit=len(checks))}" if checks else ""
-    return f"for {names_text(roles, limit=len(roles))}{stating}"
+    return f" for {names_text(roles, limit=len(roles))}{stating}" if roles else stating
 
 
 def despite_words(warnings: Sequence[Finding]) -> str:

@@ -23,7 +23,13 @@ from signer_agent.releases.approval import (
 from signer_agent.releases.desk import Desk, open_desk
 from signer_agent.releases.files import Sources, add_file_options, check_approvable
 from signer_agent.releases.last_seen import check_is_last_shown, forget_shown, remember_shown
-from signer_agent.releases.release_argument import Release, add_request_option, parse_release, subject_words
+from signer_agent.releases.release_argument import (
+    Release,
+    add_request_option,
+    parse_release,
+    request_option,
+    subject_words,
+)
 from signer_agent.releases.review import private_folder, review_case
 
 ABOUT: Final = """\
@@ -75,10 +81,11 @@ def _approve(
     review = review_case(agent, case, sources, folder)
     draw_review(desk.screen, desk.record(release), desk.viewer, request.digest, review.findings)
     remember_shown(desk, request)
-    check_approvable(review.files, desk.command(f"reject {release.word} --why TEXT"))
+    which = "" if prefix is None else f" {request_option(request)}"
+    check_approvable(review.files, desk.command(f"reject {release.word}{which} --why TEXT"))
     draft, despite = state_checks(desk, draft, review, consent), despite_words(review.warnings)
     why = obtain_consent(
-        desk, f"Approve {subject} {approval_words([draft])}{despite}?", review.warnings, consent
+        desk, f"Approve {subject}{approval_words([draft])}{despite}?", review.warnings, consent
     )
 
     sign_approval(agent, draft, review, why)

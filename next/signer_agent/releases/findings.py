@@ -9,6 +9,7 @@ from typing import Final
 from unicodedata import normalize
 
 from quorumseal.kernel.entries import Revocation
+from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.record.attached import MISSING_FINDINGS, Attached
 from quorumseal.record.findings import Finding
@@ -30,6 +31,8 @@ class Background(Value):
     cases: tuple[Case, ...]
     """All of its version; its own, too, once it is logged."""
     attachments: Mapping[str, Attachment]
+    evidence: frozenset[str]
+    """The names of the evidence that this machine has."""
     revocations: Mapping[str, Revocation]
     """The product's revocations and holds, by their commits."""
     last_versions: tuple[str, ...] = ()
@@ -44,14 +47,14 @@ def find_in_log(request: Request, background: Background, *, at: datetime) -> It
         yield Finding(code="by-machine", mark=Mark.CLAIM, says=says)
     for case in background.cases:
         if case.request.digest == request.digest:
-            yield from _find_missing_texts(case, background.attachments)
+            yield from _find_missing_texts(case, background)
             yield from _find_rejections(case)
     if request.waivers:
         yield _warning("waiver", f"Nobody has to check {names_text(sorted(request.waivers))}")
     if not request.action.releases:
         yield from _find_reach(request, background)
         return
-    yield from _find_earlier_requests(request, background.cases)
+    yield from _find_other_requests(request, background.cases)
     yield from _find_revocations(request, background.revocations, at)
     if not any(each.is_committed and each.request.action.releases for each in background.cases):
         yield from find_odd_version(request.version, background.last_versions)
@@ -73,11 +76,11 @@ def find_odd_names(names: Sequence[str]) -> Iterator[Finding]:
         yield _warning("look-alike-name", f"{count_text(len(odd), 'name')} could be taken for another", odd)
 
 
-def _find_missing_texts(case: Case, attachments: Mapping[str, Attachment]) -> Iterator[Finding]:
+def _find_missing_texts(case: Case, background: Background) -> Iterator[Finding]:
     notes = request_notes(case.request)
-    if notes.reason is not None and notes.reason not in attachments:
+    if notes.reason is not None and notes.reason not in background.attachments:
         yield _alarm("reason-missing", f"What {case.request.signer} wrote is erased, or withheld")
-    if missing := [each.name for each in notes.evidence if each.attachment not in attachments]:
+    if missing := [each.name for each in notes.evidence if each.name not in background.evidence]:
         yield _warning("evidence-missing", "Evidence is named, but erased or withheld", missing)
 
 
@@ -104,18 +107,26 @@ def find_colleagues_warnings(case: Case, attached: Attached, own: Iterable[Findi
         yield Finding(code=COLLEAGUE_WARNED, mark=mark, says=says, quotes=(", ".join(codes),))
 
 
-def _find_earlier_requests(request: Request, cases: Iterable[Case]) -> Iterator[Finding]:
+def _find_other_requests(request: Request, cases: Iterable[Case]) -> Iterator[Finding]:
     others = [
         each for each in cases if each.request.action.releases and each.request.digest != request.digest
     ]
-    if rejecting := {name for case in others for name in _rejecting(case)}:
+    rejecting: set[str] = set()
+    for case in others:
+        is_settled = case.is_committed and case.request.action is Action.RELEASE  # a full quorum knew of them
+        rejecting = set() if is_settled else rejecting | _rejecting(case)
+    if rejecting:
         yield _warning("rejected-before", f"{names_text(sorted(rejecting))} rejected this version before")
+
     differing = [each for each in others if set(each.request.artifacts) != set(request.artifacts)]
+    replaced = request_notes(request).supersedes
     if any(each.is_committed for each in differing):
         yield _warning("other-release", "This version was released before, with other files")
+    elif any(each.ending is None and each.request.digest != replaced for each in differing):
+        yield _warning("other-request", "Another request for this version is open, with other files")
     elif differing:
-        says = "This version was also asked for with other files"
-        yield Finding(code="other-request", mark=Mark.FACT, says=says)
+        says = "This version was asked for before, with other files"
+        yield Finding(code="earlier-request", mark=Mark.FACT, says=says)
 
 
 def _find_revocations(

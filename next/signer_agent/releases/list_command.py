@@ -17,7 +17,7 @@ from quorumseal.value import plain
 from signer_agent.agent import add_agent_options
 from signer_agent.releases.approval import read_name
 from signer_agent.releases.desk import Desk, open_desk
-from signer_agent.releases.release_argument import Release
+from signer_agent.releases.release_argument import Release, request_option
 
 ABOUT: Final = """\
 List releases: those that wait for you, those that wait for others, and then
@@ -79,8 +79,14 @@ def _draw(desk: Desk, records: Sequence[Record], *, has_more: bool) -> None:
     screen.line()
     if has_more:
         screen.line("There are more: --limit says how many to list.")
-    label, verb = ("Look at the first:", "review") if mine else ("More about one:", "show")
-    screen.command(label, desk.command(f"{verb} {records[0].product}@{records[0].version}"))
+    release = Release(records[0].product, records[0].version)
+    still_open = [each for each in records[0].requests if each.is_open]
+    awaiting = next((each.digest for each in still_open if desk.name in each.awaits), None)
+    if awaiting is None:
+        screen.command("More about one:", desk.command(f"show {release.word}"))
+    else:
+        which = f" {request_option(desk.agent.state.open[awaiting].request)}" if len(still_open) > 1 else ""
+        screen.command("Look at the first:", desk.command(f"review {release.word}{which}"))
 
 
 def _read_limit(text: str) -> int:

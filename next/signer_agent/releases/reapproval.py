@@ -56,6 +56,7 @@ class Row(Value):
     review: Review | None = None
     approval: Approval | None = None
     refusal: ExplainedError | None = None
+    is_asked: bool = False
 
 
 def start_again(desk: Desk, deadline: Span | None, consent: Consent, folder: str, *, only_ask: bool) -> int:
@@ -166,7 +167,7 @@ def _sign_rows(desk: Desk, rows: Sequence[Row], consent: Consent, *, nothing: st
 def _sign_row(desk: Desk, row: Row, consent: Consent) -> Row:
     try:
         if row.draft is not None:
-            row = replace(row, request=send_request(desk.agent, row.draft))
+            row = replace(row, request=send_request(desk.agent, row.draft), is_asked=True)
         if row.approval is not None and row.review is not None:
             approval = replace(row.approval, request=row.request.digest)
             sign_approval(desk.agent, approval, replace(row.review, request=row.request), consent.why)
@@ -199,7 +200,7 @@ def _draw_rows(desk: Desk, rows: Sequence[Row]) -> None:
         [each.approval for each in rows if each.approval],
     )
     steps = [f"ask for {asked:,}"] if asked else []
-    steps += [f"approve {len(approvals):,} {approval_words(approvals)}"] if approvals else []
+    steps += [f"approve {len(approvals):,}{approval_words(approvals)}"] if approvals else []
     screen.line()
     if steps:
         question = ", and ".join(steps)
@@ -209,9 +210,10 @@ def _draw_rows(desk: Desk, rows: Sequence[Row]) -> None:
 def _conclude(desk: Desk, rows: Sequence[Row]) -> int:
     records = [desk.record(Release.of(each.request)) for each in rows]
     left = [each for each in rows if each.refusal is not None]
+    is_done = all(each.is_asked for each in left)  # asking is all that ``start`` promises
     if desk.as_json:
         codes = {Release.of(each.request).word: each.refusal.code for each in rows if each.refusal}
-        print_json({"done": not left, "releases": plain(records), "left_out": codes})
+        print_json({"done": is_done, "releases": plain(records), "left_out": codes})
     elif rows and not desk.tell_of_parcel():
         draw_list(desk.screen, records, desk.viewer)
     if left:
@@ -222,7 +224,7 @@ def _conclude(desk: Desk, rows: Sequence[Row]) -> int:
             if is_open
             else f"start {first.void.release}"
         )
-        label = f"{count_text(len(left), 'release needs', 'releases need')} a look of its own. The first:"
+        label = f"{count_text(len(left), 'release needs', 'releases need')} a closer look. The first:"
         desk.screen.line()
         desk.screen.command(label, desk.command(words))
-    return Exit.REFUSED if left else Exit.DONE
+    return Exit.DONE if is_done else Exit.REFUSED

@@ -74,7 +74,7 @@ def ask_for(desk: Desk, wish: Wish, files: Files, consent: Consent, folder: str,
 
     approval = state_checks(desk, draft_approval(agent, request, consent), review, consent)
     despite = despite_words(review.warnings)
-    question = f"{'Approve' if earlier else 'Ask, and approve'} it {approval_words([approval])}{despite}?"
+    question = f"{'Approve' if earlier else 'Ask, and approve'} it{approval_words([approval])}{despite}?"
     why = obtain_consent(
         desk, question, review.warnings, replace(consent, despite=consent.despite | _ASKED_FOR)
     )

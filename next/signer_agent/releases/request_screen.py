@@ -4,7 +4,9 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from quorumseal.governance.plan import EVERYONE
 from quorumseal.kernel.policy import Action, Rule
+from quorumseal.kernel.quorum import Need
 from quorumseal.kernel.statements import Request
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
@@ -14,7 +16,7 @@ from quorumseal.terminal.findings_screen import draw_findings
 from quorumseal.terminal.foreign_text import as_word, visible
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text, time_text
-from quorumseal.terminal.words import names_text
+from quorumseal.terminal.words import count_text, names_text
 from signer_agent.releases.release_argument import Release
 
 _MAX_SHOWN_FILES: Final = 20
@@ -45,6 +47,12 @@ def _wish_words(request: Request, rule: Rule) -> str:
     }[request.action]
 
 
+def _need_words(need: Need) -> str:
+    if need.role == EVERYONE:
+        return f"any {count_text(need.threshold, 'person', 'people')}"
+    return f"{need.threshold} of {need.role}"
+
+
 def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str, str]]:
     notes = request_notes(request)
     if request.artifacts:
@@ -60,7 +68,7 @@ def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str,
         yield "replaces", "your open request; its approvals do not count for this one"
     yield (
         "needs",
-        names_text((f"{need.threshold} of {need.role}" for need in rule.quorum), limit=len(rule.quorum)),
+        names_text((_need_words(need) for need in rule.quorum), limit=len(rule.quorum)),
     )
     yield "deadline", time_text(notes.deadline)
     if request.action is Action.BREAK_GLASS:

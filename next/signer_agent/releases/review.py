@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What this machine finds out about a request.  It is shown, and an approval signs exactly that."""
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from tempfile import TemporaryDirectory
@@ -13,11 +14,11 @@ from quorumseal.record.attached import Attached
 from quorumseal.record.findings import Finding, arrange_findings
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import digests_to_read
+from quorumseal.rules.admission import MAX_EVIDENCE_FILES
 from quorumseal.rules.cases import Case, cases_of
 from quorumseal.rules.notes import request_notes
 from quorumseal.rules.state import revocations_of
 from quorumseal.terminal.screen import progress_meter
-from quorumseal.terminal.words import count_text
 from quorumseal.value import Value
 from signer_agent.agent import Agent
 from signer_agent.releases.files import Files, Sources, find_in_files, gather_files, usual_folders
@@ -72,10 +73,10 @@ def review_request(
     own = [each for each in cases if each.request.digest == request.digest]
     last = last_releases(agent.history, request.product)
     revocations = revocations_of(agent.state, agent.history, request.product)
-    named = {each.attachment for case in own for each in request_notes(case.request).evidence}
     background = Background(
         cases=tuple(cases),
-        attachments=agent.attachments(digests_to_read(own) | named),
+        attachments=agent.attachments(digests_to_read(own)),
+        evidence=frozenset(evidence),
         revocations={each.commit: each.revocation for each in revocations if each.revocation},
         last_versions=tuple(each.version for each in last),
         sharing_versions=() if request.action.releases else tuple(find_sharing(agent, request)),
@@ -87,7 +88,7 @@ def review_request(
             more, passed = _inspect(agent, request, files, evidence, last, folder)
             findings += more
         elif evidence:
-            says = f"No program read the {count_text(len(evidence), 'file')} of evidence"
+            says = "No program read the evidence"
             findings.append(Finding(code="evidence", mark=Mark.UNKNOWN, says=says, quotes=tuple(evidence)))
     for case in own:
         findings += [*find_colleagues_warnings(case, Attached(background.attachments), findings)]
@@ -95,8 +96,10 @@ def review_request(
 
 
 def read_evidence(agent: Agent, case: Case) -> dict[str, bytes]:
-    """Return the evidence that is there, by its names."""
-    named = request_notes(case.request).evidence
+    """Return the evidence that is there, by its names.  Of two with one name, one would hide the other."""
+    listed = request_notes(case.request).evidence
+    uses = Counter(each.name for each in listed)
+    named = [each for each in listed[:MAX_EVIDENCE_FILES] if uses[each.name] == 1]
     found = agent.attachments({each.attachment for each in named})
     return {each.name: found[each.attachment].content for each in named if each.attachment in found}
 

@@ -14,10 +14,15 @@ from quorumseal.value import plain
 from signer_agent.agent import add_agent_options
 from signer_agent.releases.desk import open_desk
 from signer_agent.releases.evidence import save_evidence
-from signer_agent.releases.files import Sources, add_file_options
+from signer_agent.releases.files import FILES_MISSING, OTHER_BYTES, Sources, add_file_options
 from signer_agent.releases.last_seen import remember_shown
-from signer_agent.releases.release_argument import add_release_argument, add_request_option, request_option
-from signer_agent.releases.review import private_folder, read_evidence, review_case
+from signer_agent.releases.release_argument import (
+    Release,
+    add_release_argument,
+    add_request_option,
+    request_option,
+)
+from signer_agent.releases.review import Review, private_folder, read_evidence, review_case
 
 ABOUT: Final = """\
 Show what approve would show, and sign nothing.
@@ -59,14 +64,19 @@ def run(arguments: Namespace) -> int:
             return Exit.DONE
         screen.line()
         if evidence and arguments.evidence_to is None:
-            screen.command("Read the evidence:", desk.again("--evidence-to evidence"))
-        which = "" if arguments.request is None else f" {request_option(case.request)}"
-        if not all(each.matches for each in review.files.hashed):
-            screen.command("If your copy is right:", desk.command(f"reject {release.word}{which} --why TEXT"))
-            return Exit.DONE
-        files = "".join(f" {as_word(each)}" for each in sources.paths)
-        download = " --download" if sources.download else ""
-        screen.command(
-            "Approve it, or reject:", desk.command(f"approve {release.word}{files}{which}{download}")
-        )
+            screen.command("Read the evidence:", desk.again(f"--evidence-to evidence-{release.version}"))
+        label, words = _next_step(review, sources, is_named=arguments.request is not None)
+        screen.command(label, desk.command(words))
     return Exit.DONE
+
+
+def _next_step(review: Review, sources: Sources, *, is_named: bool) -> tuple[str, str]:
+    """Recommend no approval that would be refused."""
+    request, codes = review.request, {each.code for each in review.warnings}
+    which = Release.of(request).word + (f" {request_option(request)}" if is_named else "")
+    if OTHER_BYTES in codes:
+        return "If your copy is the right one:", f"reject {which} --why TEXT"
+    if FILES_MISSING in codes:
+        return "Name your copies:", f"review {which} FILE"
+    words = ["approve", which, *map(as_word, sources.paths), *(["--download"] if sources.download else [])]
+    return "Approve it, or reject:", " ".join(words)

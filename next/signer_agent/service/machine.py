@@ -15,11 +15,10 @@ from quorumseal.rules.turns import whose_turn
 from quorumseal.terminal.foreign_text import as_word, visible
 from quorumseal.terminal.screen import Screen, no_progress
 from signer_agent.agent import Agent
-from signer_agent.releases.approval import Consent, draft_approval, sign_approval
+from signer_agent.releases.approval import Consent, check_may_approve, draft_approval, sign_approval
 from signer_agent.releases.files import Files, check_approvable
 from signer_agent.releases.review import private_folder, read_evidence, review_request
 from signer_agent.replica.troubles import explain
-from signer_agent.signing.statements import check_draft
 
 MIN_PAUSE_SECONDS: Final = 15.0
 MAX_PAUSE_SECONDS: Final = 900.0
@@ -87,7 +86,7 @@ def _is_for_machine(agent: Agent, case: Case) -> bool:
 def _approve(agent: Agent, case: Case) -> None:
     request = case.request
     draft = draft_approval(agent, request, _PLAIN_CONSENT)
-    check_draft(agent, draft, about=request)
+    check_may_approve(agent, draft, request)
     # Neither the present folder nor a download: the requester's own copy always matches.
     files = Files(hashed=tuple(find_artifacts(request, (), [str(agent.settings.artifacts)], no_progress)))
     check_approvable(files, "")
