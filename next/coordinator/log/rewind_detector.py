@@ -11,6 +11,7 @@ from typing import Final
 
 from coordinator.log.head import Head, has_checkpoint, load_head, open_log_checkpoint
 from coordinator.log.high_water_mark import HighWaterMark
+from coordinator.storage.failures import RESTORE
 from coordinator.storage.location import has_moved, remember_location
 from coordinator.storage.storage import Storage
 from coordinator.storage.transaction import Transaction
@@ -18,9 +19,6 @@ from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.log.note import Checkpoint
 
 _SHOWN: Final = "checkpoint that the log lacked"
-_FROM_REPLICA: Final = (
-    "Have a member run `quorumseal fetch --log FILE`, and here: quorumseal coordinator restore FILE"
-)
 
 
 class RewindDetector:
@@ -93,8 +91,8 @@ class RewindDetector:
         return ExplainedError(
             "log.restored",
             f"the database was restored or moved, and may lack entries that these agents have: {names}",
-            "Have them run any command, such as `quorumseal list`. "
-            f"Or take the newest replica: {_FROM_REPLICA[0].lower()}{_FROM_REPLICA[1:]}",
+            "Have them run any command, such as quorumseal list. Or take the newest fetch --log FILE:",
+            command=RESTORE,
             facts={"awaited": tuple(unheard)},
         )
 
@@ -129,10 +127,11 @@ def _find_loss(
         return ExplainedError(
             "log.rewound",
             f"the log has two histories: {whose} knows other entries than the database has",
-            "Keep all files, and call your auditor. The root can start a new log: "
-            "quorumseal coordinator restore FILE --new-log --folder NEW",
+            "Keep all files, and call your auditor. The root can start a new log:",
+            command=f"{RESTORE} --new-log --folder NEW",
         )
-    return ExplainedError("log.rewound", reason, _FROM_REPLICA)
+    next_step = "Have a member run quorumseal fetch --log FILE, and bring that file here:"
+    return ExplainedError("log.rewound", reason, next_step, command=RESTORE)
 
 
 def _write_shown(checkpoint: Checkpoint) -> bytes:

@@ -86,7 +86,9 @@ class _Drill:
     def found(self, product: str) -> None:
         signers = [word for name, role in _ROLES.items() for word in ("--signer", f"{name}={role}")]
         init = ["coordinator", "init", "acme", "--product", product, *signers]
-        self._show("The operator sets up a coordinator, and runs it", init[:5], ["coordinator", "run"])
+        self._show(
+            "The operator sets up a coordinator, and runs it", "coordinator init acme …", "coordinator run"
+        )
         self._finish(
             _OPERATOR, self._start(_OPERATOR, [*init, "--listen", "127.0.0.1:0", "--drill", "--json"])
         )
@@ -94,9 +96,7 @@ class _Drill:
         server = self._start(_OPERATOR, ["coordinator", "run"], stdout=subprocess.PIPE)
         if server.stdout is None or not server.stdout.readline():
             self._fail(_OPERATOR)
-        self._show(
-            "alice, bob and carol join, and sign the policy: all three approve", ["join", "INVITATION"]
-        )
+        self._show("alice, bob and carol join, and sign the policy: all three approve", "join INVITATION")
         join = ["--new-key", "--no-passphrase", "--no-at-login", "--yes"]
         waiting = {name: self._start(name, ["join", line, *join]) for name, line in invitations.items()}
         while waiting:  # each waits for the others, so one that fails must be seen at once
@@ -111,12 +111,12 @@ class _Drill:
         self._sign("alice", "asks for the release, and approves it", ["start", release], file)
         for name in ("bob", "carol"):
             self._sign(name, f"approves for {_ROLES[name]}", ["approve", release], file)
-        self._show("alice gets the bundle", ["fetch", release])
+        self._show("alice gets the bundle", f"fetch {release}")
         self._finish("alice", self._start("alice", ["fetch", release, "--to", str(kept)]))
         shutil.copy(self._machines / "alice" / "trust.json", kept)
 
     def _sign(self, name: str, does: str, words: Sequence[str], file: Path) -> None:
-        self._show(f"{name} {does}", [*words, file.name])
+        self._show(f"{name} {does}", " ".join([*words, as_word(file.name)]))
         if not self._is_played:
             self._finish(name, self._start(name, [*words, str(file), "--yes"]))
             return
@@ -126,10 +126,10 @@ class _Drill:
             raise ExplainedError("dialogue.declined", reason, "Run it again when you are ready.")
         self._screen.line()
 
-    def _show(self, happens: str, *commands: Sequence[str]) -> None:
+    def _show(self, happens: str, *commands: str) -> None:
         self._screen.say(Mark.FACT, happens)
-        for words in commands:
-            self._screen.add(f"$ quorumseal {' '.join(map(as_word, words))}", indent=GAP)
+        for command in commands:
+            self._screen.add(f"$ quorumseal {command}", indent=GAP)
 
     def _start(
         self, name: str, words: Sequence[str], *, stdout: int | None = None, at_terminal: bool = False

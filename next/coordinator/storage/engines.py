@@ -21,7 +21,7 @@ from sqlalchemy import URL, Connection, func, make_url, select
 from sqlalchemy.exc import ArgumentError, InterfaceError, OperationalError, SQLAlchemyError
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 
-from coordinator.storage.failures import CannotWriteError, StorageFailedError
+from coordinator.storage.failures import RESTORE, CannotWriteError, StorageFailedError
 from coordinator.storage.files import open_own_file
 from coordinator.storage.postgresql import WRITE_TIMEOUTS, Connections
 from coordinator.storage.sessions import TURN_LOCK, RunningCoordinator, read_coordinators, read_lock_holder
@@ -111,11 +111,11 @@ class Engines:
                 raise self._find_lock() from error
             if isinstance(error, _UNAVAILABLE):
                 raise CannotWriteError(reason) from error
-            next_step = "See what the database reports."
+            next_step, command = "See what the database reports.", ""
             if getattr(original, "sqlite_errorcode", None) in _DAMAGED:
-                next_step = "Stop the coordinator, and bring it back: quorumseal coordinator restore FILE"
+                next_step, command = "Stop the coordinator, and bring it back:", RESTORE
             raise StorageFailedError(
-                "coordinator.storage", f"the database refused: {reason}", next_step
+                "coordinator.storage", f"the database refused: {reason}", next_step, command=command
             ) from error
 
     def _find_lock(self) -> CannotWriteError:

@@ -1,9 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """How a database fails.  Its own words may name its address: they are for the operator, and never facts."""
 
+from typing import Final
+
 from sqlalchemy.exc import SQLAlchemyError
 
 from quorumseal.cli.refusals import ExplainedError
+
+RESTORE: Final = "quorumseal coordinator restore FILE"
 
 DriverError = SQLAlchemyError
 """What a transaction's methods raise.  Let it pass: it ends the transaction, which translates it."""

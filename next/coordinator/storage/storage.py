@@ -8,6 +8,7 @@ from typing import Final
 from sqlalchemy import Connection, func, insert, select
 
 from coordinator.storage.engines import Engines, address_of, file_of
+from coordinator.storage.failures import RESTORE
 from coordinator.storage.location import remember_location
 from coordinator.storage.sessions import TURN_LOCK, RunningCoordinator
 from coordinator.storage.tables import FORMAT, VERSION, find_organisation, head, identity, metadata
@@ -82,5 +83,6 @@ def _empty(database: str) -> ExplainedError:
     return ExplainedError(
         "coordinator.no_database",
         f"there is no coordinator's database at {address_of(database)}",
-        "If it was lost, bring it back: quorumseal coordinator restore FILE",
+        "If it was lost, bring it back from a backup, or from any agent's copy:",
+        command=RESTORE,
     )

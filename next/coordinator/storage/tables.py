@@ -16,6 +16,7 @@ from sqlalchemy import (
     select,
 )
 
+from coordinator.storage.failures import RESTORE
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.terminal.foreign_text import as_word
 
@@ -122,7 +123,8 @@ def incomplete() -> ExplainedError:
     return ExplainedError(
         "coordinator.incomplete",
         "parts of this database are missing, as after a restore that broke off",
-        "Restore it again: quorumseal coordinator restore FILE",
+        "Restore it again:",
+        command=RESTORE,
     )
 
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The one reader of settings.  Each program, and each add-on, reads its own table to the end."""
 
+import json
 import tomllib
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -20,7 +21,8 @@ _MAX_SETTINGS_BYTES: Final = 1 << 20
 def reading_settings(file: Path, table: str | None = None) -> Iterator[Fields]:
     """Yield the settings before the first table, or those of one table; refuse any that nobody has read."""
     try:
-        whole = tomllib.loads(read_bytes(str(file), _MAX_SETTINGS_BYTES).decode())
+        written = tomllib.loads(read_bytes(str(file), _MAX_SETTINGS_BYTES).decode())
+        whole = json.loads(json.dumps(written, default=lambda _: None))  # no setting is a date
         own = {name: value for name, value in whole.items() if not isinstance(value, dict)}
         fields = Fields(own if table is None else whole.get(table, {}))
         yield fields

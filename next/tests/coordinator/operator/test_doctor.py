@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+import socket
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from coordinator.server.addresses import port_of
+from coordinator.server.coordinator import running
+from coordinator.server.settings import change_setting
+from tests.stage.console import FOLDER, add_setting, set_up, set_up_founded, settings, type_in
+
+
+def complaints(*, ends: int) -> list[str]:
+    found = type_in("doctor --json", ends=ends).json
+    assert found["healthy"] == (ends == 0)
+    return [
+        each["says"] for each in found["coordinator"] if each["mark"] != "fact" and "MiB" not in each["says"]
+    ]
+
+
+@pytest.mark.slow
+def test_a_coordinator_is_healthy_just_while_it_runs() -> None:
+    set_up_founded()
+    with running(settings()):
+        assert complaints(ends=0) == []
+    assert complaints(ends=3) == ["It does not run"]
+    Path(FOLDER).rename("elsewhere")
+    assert type_in("doctor --folder elsewhere", ends=3).out.endswith("coordinator run --folder elsewhere\n")
+
+
+@pytest.mark.parametrize(
+    ("mishap", "says"),
+    [
+        (lambda: None, "it waits for alice, bob and carol to join"),
+        (lambda: (FOLDER / "log.key").chmod(0o644), "Other users of this machine can read"),
+        (lambda: (FOLDER / "log.key").write_text("x"), "log.key"),
+        (lambda: (FOLDER / "tls.key").write_text("x"), "are not a certificate and its unencrypted key"),
+        (lambda: (FOLDER / "coordinator.db").write_text("x" * 9999), "database"),
+        (lambda: (FOLDER / "high-water-mark").write_text("x"), "is damaged"),
+        (lambda: (FOLDER / "published").write_text("x"), "It cannot write in"),
+        (lambda: add_setting("colour = 1"), "colour is not a known field"),
+    ],
+)
+def test_each_fault_is_named_once(mishap: Callable[[], object], says: str) -> None:
+    set_up()
+    mishap()
+    assert sum(says in each for each in complaints(ends=3)) == 1
+
+
+def test_another_program_on_its_port_is_named() -> None:
+    with socket.create_server(("127.0.0.1", port_of(set_up().listen))):
+        assert "Address already in use" in complaints(ends=3)[0]
+
+
+@pytest.mark.slow
+def test_an_address_that_does_not_lead_to_it_is_a_warning() -> None:
+    set_up_founded()
+    change_setting(settings().folder, "address", "127.0.0.1:1")
+    with running(settings()):
+        assert complaints(ends=0) == ["127.0.0.1:1 cannot be reached from here: Connection refused"]
+
+
+def test_without_an_agent_or_a_coordinator_it_says_where_it_has_looked() -> None:
+    assert f"nothing to examine in {FOLDER} or in" in type_in("doctor", ends=2).text

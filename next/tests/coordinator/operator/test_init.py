@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+import os
+import re
+from pathlib import Path
+
+import pytest
+
+from quorumseal.wire.invitations import certificate_fingerprint, read_invitation
+from tests.stage.console import FOLDER, THREE, set_up, set_up_founded, settings, type_in
+
+INIT = f"coordinator init acme {THREE}"
+
+
+def files() -> dict[Path, bytes]:
+    return {path: path.read_bytes() if path.is_file() else b"" for path in Path().rglob("*")}
+
+
+def test_each_founder_gets_a_whole_command_and_the_last_line_runs_the_coordinator() -> None:
+    shown = type_in(f"{INIT} --address coordinator.acme.example --folder 'my folder'").out
+    invited = [read_invitation(each) for each in re.findall(r"(?m)^  quorumseal join (\S+)$", shown)]
+    assert [each.name for each in invited] == ["alice", "bob", "carol"]
+    pinned = certificate_fingerprint(Path("my folder/certificate.pem").read_bytes())
+    assert {(each.address, each.fingerprint) for each in invited} == {
+        ("coordinator.acme.example:7443", pinned)
+    }
+    assert shown.endswith("quorumseal coordinator run --folder 'my folder'\n")
+
+
+@pytest.mark.parametrize(
+    ("options", "address", "listen"),
+    [
+        ("", "127.0.0.1:7443", "127.0.0.1:7443"),
+        ("--address localhost:9000", "localhost:9000", "localhost:9000"),
+        ("--address a.example:9000", "a.example:9000", "0.0.0.0:9000"),
+        ("--address a.example,[2001:db8::1]", "a.example:7443,[2001:db8::1]:7443", "0.0.0.0:7443"),
+        ("--address a.example:443 --listen 10.0.0.1:7443", "a.example:443", "10.0.0.1:7443"),
+        ("--listen 10.0.0.1:9000", "10.0.0.1:9000", "10.0.0.1:9000"),
+    ],
+)
+def test_it_listens_where_its_address_leads_and_says_if_only_this_machine_gets_there(
+    options: str, address: str, listen: str
+) -> None:
+    shown = type_in(f"{INIT} {options}").text
+    assert (settings().address, settings().listen) == (address, listen)
+    assert ("Only this machine" in shown) == address.startswith(("127.", "localhost"))
+
+
+def test_only_its_owner_can_read_the_folder() -> None:
+    set_up()
+    assert {path.stat().st_mode & 0o077 for path in files()} == {0}
+
+
+@pytest.mark.parametrize(
+    ("line", "says"),
+    [
+        ("coordinator init acme --product widget", "a --signer for each founder"),
+        (f"coordinator init ACME {THREE}", "ACME is no name"),
+        (f"{INIT} --signer dan", "like alice=engineering"),
+        ("coordinator init acme --product widget --signer alice=engineering", "[policy."),
+        (f"{INIT} --policy policy.toml", "or else only --policy"),
+        ("coordinator init acme --policy missing.toml", "cannot be read"),
+        (f"{INIT} --listen 0.0.0.0:7443", "must say where"),
+        (f"{INIT} --address 0.0.0.0", "write it like"),
+        (f"{INIT} --address a.example:99999", "write it like"),
+        (f"{INIT} --address a.example --listen 127.0.0.1:0", "fixed port"),
+        (f"{INIT} --passphrase-file missing", "cannot be read"),
+        (f"{INIT} --database postgresql://acme:hunter2@db.example/acme", "~/.pgpass"),
+        (f"{INIT} --database postgresql://db.example/acme?password=hunter2", "~/.pgpass"),
+        (f"{INIT} --database postgresql://acme@127.0.0.1:1/acme", "database"),
+        (f"{INIT} --database mysql://db.example/acme", "database"),
+        (f"{INIT} --database /dev/null/acme.db", "database"),
+        (f"{INIT} --folder /dev/null/acme", "Nothing can be written"),
+    ],
+)
+def test_a_refused_init_says_why_and_leaves_nothing(line: str, says: str) -> None:
+    refused = type_in(line, ends=None)
+    assert refused.exit in (2, 3)
+    assert says in refused.text
+    assert "hunter2" not in refused.text
+    assert files() == {}
+
+
+def test_a_folder_that_was_there_keeps_its_files_after_a_failure_and_gains_none() -> None:
+    Path("notes.txt").write_text("mine")
+    type_in(f"{INIT} --folder . --database postgresql://acme@127.0.0.1:1/acme", ends=3)
+    assert files() == {Path("notes.txt"): b"mine"}
+
+
+def test_nothing_is_overwritten() -> None:
+    set_up()
+    before = files()
+    assert type_in(INIT, ends=2).code == "usage.exists"
+    (FOLDER / "coordinator.toml").unlink()
+    assert type_in(INIT, ends=2).code == "usage.exists"
+    assert files().items() < before.items()
+    assert len(files()) == len(before) - 1
+
+
+def test_a_database_is_not_taken_from_another_coordinator(database_url: str) -> None:
+    set_up(f"--database {database_url}")
+    assert type_in(f"{INIT} --database {database_url} --folder second", ends=2).code == "usage.exists"
+    assert os.listdir() == [FOLDER.name]  # noqa: PTH208
+
+
+def test_a_policy_file_names_the_founders_and_must_be_this_organisations() -> None:
+    set_up()
+    Path("own.toml").write_text((FOLDER / "policy.toml").read_text().replace("carol", "dan"))
+    assert "is for acme" in type_in("coordinator init other --policy own.toml --folder b", ends=2).text
+    invited = type_in("coordinator init acme --policy own.toml --folder b --json").json["invitations"]
+    assert list(invited) == ["alice", "bob", "dan"]
+
+
+def test_before_the_founding_only_those_in_the_folders_policy_file_are_invited_to_sign() -> None:
+    set_up()
+    refused = type_in(f"coordinator invite dan --folder {FOLDER}", ends=2)
+    assert refused.err.endswith(f"quorumseal coordinator invite dan --folder {FOLDER}\n")
+    type_in("coordinator invite alice --auditor", ends=2)
+    type_in("coordinator invite ada --auditor")
+    policy = FOLDER / "policy.toml"
+    policy.write_text(policy.read_text().replace("carol", "dan"))
+    assert read_invitation(type_in("coordinator invite dan --json").json["invitation"]).name == "dan"
+
+
+def test_only_an_invitation_that_stands_can_be_withdrawn() -> None:
+    set_up_founded()
+    type_in("coordinator invite erin")
+    type_in("coordinator invite erin --withdraw")
+    assert type_in("coordinator invite erin --withdraw", ends=3).code == "invitation.unknown"

@@ -1,0 +1,147 @@
+# SPDX-License-Identifier: Apache-2.0
+import sqlite3
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from coordinator.log.high_water_mark import HighWaterMark
+from coordinator.server.coordinator import running
+from quorumseal.cli.refusals import ExplainedError
+from tests.stage.console import (
+    FOLDER,
+    THREE,
+    copy_log,
+    office_of_yesterday,
+    set_up,
+    set_up_founded,
+    settings,
+    type_in,
+)
+from tests.stage.office import Office
+
+DATABASE = FOLDER / "coordinator.db"
+
+
+def go_on_without_the_database(office: Office) -> None:
+    """As if the coordinator had acknowledged one more release, which only agents still have."""
+    office.release("2.0")
+    HighWaterMark(settings().high_water_mark).raise_to(office.state.checkpoint)
+
+
+def entries() -> int:
+    return int(type_in("coordinator backup . --json").json["entries"])
+
+
+def execute(statement: str) -> None:
+    with closing(sqlite3.connect(DATABASE)) as connection, connection:
+        connection.execute(statement)
+
+
+def take_database_of(organisation: str) -> None:
+    type_in(f"coordinator init {organisation} {THREE} --folder other")
+    Path("other/coordinator.db").replace(DATABASE)
+
+
+def lose_the_key(_: Office) -> None:
+    type_in(f"coordinator init acme {THREE} --folder other")
+    Path("other/log.key").replace(FOLDER / "log.key")
+
+
+@pytest.mark.parametrize(
+    ("mishap", "code", "helps"),
+    [
+        (go_on_without_the_database, "log.rewound", "restore FILE"),
+        (lambda _: DATABASE.unlink(), "coordinator.no_database", "restore FILE"),
+        (lambda _: execute("DROP TABLE papers"), "coordinator.incomplete", "restore FILE"),
+        (lambda _: execute("CREATE TABLE log_head (size)"), "coordinator.database_format", ""),
+        (lambda _: take_database_of("other"), "coordinator.other_organisation", ""),
+        (lose_the_key, "coordinator.log_key", "restore FILE --new-log"),
+    ],
+)
+def test_a_database_that_it_cannot_go_on_with_is_refused_with_the_command_that_helps(
+    mishap: Callable[[Office], None], code: str, helps: str
+) -> None:
+    mishap(set_up_founded())
+    with pytest.raises(ExplainedError) as refused, running(settings()):
+        pass
+    assert refused.value.code == code
+    command = settings().folder.complete(refused.value).command
+    assert command == (helps and f"quorumseal coordinator {helps} --folder {FOLDER}")
+
+
+def test_a_backup_behind_the_high_water_mark_needs_an_agents_copy(database_url: str) -> None:
+    office = set_up_founded(f"--database {database_url}")
+    type_in("coordinator backup monday")
+    go_on_without_the_database(office)
+    assert type_in("coordinator restore monday", ends=3).code == "log.rewound"
+    assert type_in("coordinator restore first.parcel", ends=3).code == "log.rewound"
+    restored = type_in(f"coordinator restore {copy_log(office, 'copy')} --json").json
+    assert (restored["entries"], restored["waits"]) == (office.state.size, False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("file", ["backup", "first.parcel"])
+def test_a_log_moves_to_postgresql_and_back_and_the_settings_follow(file: str, postgresql_url: str) -> None:
+    size = set_up_founded().state.size
+    type_in("coordinator backup backup")
+    type_in(f"coordinator restore {file} --database {postgresql_url}")
+    assert settings().database == postgresql_url
+    type_in("coordinator backup back")
+    type_in("coordinator restore back --database again.db")
+    assert (settings().database, entries()) == (str(Path("again.db").absolute()), size)
+
+
+def test_a_log_that_another_key_signs_does_not_get_into_an_empty_database() -> None:
+    set_up()
+    refused = type_in(f"coordinator restore {copy_log(office_of_yesterday(), 'forged')}", ends=3)
+    assert (refused.code, entries()) == ("coordinator.log_key", 0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("words", ["backup", "first.parcel --database new.db", "first.parcel --new-log"])
+def test_a_running_coordinators_database_and_key_are_not_replaced(words: str) -> None:
+    set_up_founded()
+    before = settings()
+    with running(before):
+        type_in("coordinator backup backup")
+        assert type_in(f"coordinator restore {words}", ends=3).code == "coordinator.running"
+    assert settings() == before
+
+
+@pytest.mark.parametrize(
+    ("words", "code"),
+    [
+        ("missing", "usage.file"),
+        (f"{FOLDER}/coordinator.toml", "backup.unusable"),
+        ("first.parcel --address a.example", "usage.arguments"),
+        ("first.parcel --folder empty", "usage.settings"),
+        ("others", "coordinator.other_organisation"),
+        ("others --new-log --folder empty", "backup.unusable"),
+        ("cut --new-log --folder empty", "parcel.damaged"),
+    ],
+)
+def test_a_refused_restore_changes_nothing(words: str, code: str) -> None:
+    size = set_up_founded().state.size
+    type_in(f"coordinator init other {THREE} --folder other")
+    type_in("coordinator backup others --folder other")
+    Path("cut").write_bytes(Path("first.parcel").read_bytes()[:-3])
+    assert f"[{code}]" in type_in(f"coordinator restore {words}", ends=None).err
+    assert (entries(), Path("empty").exists()) == (size, False)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_folder_left", [True, False])
+def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_folder_left: bool) -> None:
+    if is_folder_left:
+        go_on_without_the_database(set_up_founded())
+        (FOLDER / "log.key").unlink()
+    else:
+        copy_log(office_of_yesterday(), "first.parcel")
+    place = "" if is_folder_left else "--listen 127.0.0.1:0"
+    lines = type_in(f"coordinator restore first.parcel --new-log {place} --json").json["invitations"]
+    assert list(lines) == ["alice", "bob", "carol", "dan", "rita", "ci"]
+    with running(settings()) as coordinator:
+        assert coordinator.health().is_serving
+        assert "A new key for the log waits for alice, bob or carol" in type_in("doctor", ends=3).text

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+import os
+import pty
+import signal
+import subprocess
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from coordinator.operator.try_command import name_release
+from tests.stage.console import type_in
+from tests.stage.team import Team
+
+
+@pytest.fixture
+def temporary(team: Team) -> Path:
+    team.environment["TMPDIR"] = str(team.machine("tmp"))
+    return team.machine("tmp")
+
+
+def assert_no_process_is_left(process: subprocess.Popen[str]) -> None:
+    with pytest.raises(ProcessLookupError):
+        os.killpg(process.pid, 0)
+
+
+@pytest.mark.slow
+def test_a_drill_leaves_a_verification_that_works_and_neither_key_nor_process(
+    team: Team, temporary: Path
+) -> None:
+    (team.machine("you") / "my tool-2.1.zip").write_text("a build")
+    process = team.spawn("you", "try 'my tool-2.1.zip' --yes", start_new_session=True)
+    verify = team.finish(process).out.splitlines()[-1].strip().removeprefix("quorumseal ")
+    assert_no_process_is_left(process)
+    left = {path.name for path in temporary.glob("*/*")}
+    assert left == {"my-tool@2.1.quorumseal.json", "status.json", "trust.json"}
+    assert "is my-tool 2.1" in team.run("elsewhere", verify).text
+    team.run("elsewhere", verify.removesuffix("--allow-drill"), ends=3)
+
+
+@pytest.mark.slow
+def test_at_a_terminal_each_of_the_three_is_asked(team: Team, temporary: Path) -> None:
+    ours, theirs = pty.openpty()
+    process = team.spawn("you", "try", stdin=theirs, stderr=theirs)
+    os.close(theirs)
+    shown, asked = b"", 0
+    with open(ours, "r+b", buffering=0) as terminal, suppress(OSError):  # Linux ends it with an error
+        while piece := terminal.read(1 << 16):
+            if (shown := shown + piece).endswith(b"Enter leaves: "):
+                asked += terminal.write(b"yes\n") > 0
+    assert (team.finish(process, ends=None).exit, asked) == (0, 3), shown.decode()
+    assert len([*temporary.glob("*/widget@1.0.quorumseal.json")]) == 1
+
+
+@pytest.mark.slow
+def test_a_terminal_that_is_closed_in_the_middle_leaves_nothing(team: Team, temporary: Path) -> None:
+    process = team.spawn("you", "try --yes", start_new_session=True)
+    assert process.stdout is not None
+    assert any("join" in line for line in process.stdout)
+    process.send_signal(signal.SIGHUP)
+    team.finish(process, ends=130)
+    assert_no_process_is_left(process)
+    assert [*temporary.iterdir()] == []
+
+
+@pytest.mark.parametrize(
+    ("line", "code"), [("try", "usage.no_terminal"), ("try missing --yes", "usage.file")]
+)
+def test_it_needs_somebody_to_play_and_a_file_that_is_there(line: str, code: str) -> None:
+    assert type_in(line, ends=2).code == code
+
+
+@pytest.mark.parametrize(
+    ("file", "release"),
+    [
+        ("widget-2.1.tar.gz", ("widget", "2.1")),
+        ("My_Tool v3.exe", ("my-tool", "3")),
+        ("notes.txt", ("notes", "1.0")),
+        (".日本", ("widget", "1.0")),
+    ],
+)
+def test_the_release_is_named_after_its_file(file: str, release: tuple[str, str]) -> None:
+    assert name_release(file) == release

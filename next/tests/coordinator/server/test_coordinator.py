@@ -1,0 +1,103 @@
+# SPDX-License-Identifier: Apache-2.0
+import json
+import socket
+import ssl
+from contextlib import closing
+from http.client import HTTPConnection
+from pathlib import Path
+
+import pytest
+
+from coordinator.process.server_certificate import make_self_signed
+from coordinator.server.addresses import port_of
+from coordinator.server.coordinator import Coordinator, running
+from coordinator.server.host import CoordinatorHost
+from coordinator.server.monitor import fetch_health
+from coordinator.server.systemd import notify_systemd
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.seams.host import Host
+from tests.stage.console import FOLDER, add_setting, set_up, set_up_founded, settings
+from tests.stage.desk import eventually
+from tests.stage.documents import sign
+
+pytestmark = pytest.mark.slow
+
+
+def get(coordinator: Coordinator, path: str) -> tuple[int, str]:
+    with closing(HTTPConnection(coordinator.monitored)) as connection:
+        connection.request("GET", path)
+        answer = connection.getresponse()
+        return answer.status, answer.read().decode()
+
+
+def test_metrics_are_served_only_where_the_settings_ask_for_them() -> None:
+    size = set_up_founded().state.size
+    with running(settings()) as coordinator:
+        assert (get(coordinator, "/health")[0], get(coordinator, "/metrics")[0]) == (200, 404)
+    add_setting('metrics = "127.0.0.1:0"')
+    with running(settings()) as coordinator:
+        scraped = get(coordinator, "/metrics")[1].splitlines()
+    assert {"quorumseal_serving 1.0", f"quorumseal_log_entries {size}.0"} <= set(scraped)
+    assert not any(line.startswith("quorumseal_fault") for line in scraped)
+
+
+def test_a_place_that_takes_no_bundles_is_a_fault_of_health_and_a_metric() -> None:
+    set_up_founded()
+    add_setting('metrics = "127.0.0.1:0"')
+    (FOLDER / "published").write_text("no folder")
+    with running(settings()) as coordinator:
+        (fault,) = eventually(lambda: coordinator.health().faults)
+        status, health = get(coordinator, "/health")
+        assert (status, json.loads(health)["faults"][0]["code"]) == (503, fault.code)
+        assert f'quorumseal_fault{{code="{fault.code}"}} 1.0' in get(coordinator, "/metrics")[1]
+
+
+def test_another_coordinator_that_has_the_noted_port_by_now_is_not_taken_for_this_one() -> None:
+    set_up()
+    FOLDER.rename("first")
+    with running(set_up()):
+        (FOLDER / "coordinator.toml").write_text(Path("first/coordinator.toml").read_text())
+        assert fetch_health(settings()) is None
+
+
+@pytest.mark.parametrize("setting", ["listen", "metrics"])
+def test_a_port_that_is_taken_is_refused_and_nothing_stays_open(setting: str) -> None:
+    port = port_of(set_up().listen)
+    with socket.create_server(("127.0.0.1", port if setting == "listen" else 0)) as taken:
+        if setting == "metrics":
+            add_setting(f'metrics = "127.0.0.1:{taken.getsockname()[1]}"')
+        with pytest.raises(ExplainedError) as refused, running(settings()):
+            pass
+    assert setting in refused.value.next_step
+    with running(settings()) as coordinator:
+        assert coordinator.is_alive
+
+
+def test_a_renewed_certificate_is_shown_once_its_key_is_there_too() -> None:
+    before, renewed = set_up().tls_certificate.read_text(), make_self_signed(["a.example"])
+    with running(settings()) as coordinator:
+        place = ("127.0.0.1", port_of(coordinator.listening))
+        settings().tls_certificate.write_bytes(renewed.certificate)
+        assert ssl.get_server_certificate(place) == before
+        settings().tls_key.write_bytes(renewed.key)
+        assert ssl.get_server_certificate(place) == renewed.certificate.decode()
+
+
+def test_an_add_on_submits_a_statement_and_reads_it_in_the_log() -> None:
+    office = set_up_founded()
+    with running(settings()) as coordinator:
+        host: Host = CoordinatorHost(coordinator.writer, settings().folder.settings_file)
+        coordinator.writer.clock.record_agreement()
+        office.now = coordinator.writer.clock.now()
+        asked = office.draft(version="2.0")
+        host.submit(sign(asked, "rita"), [])
+        with host.log(wait_seconds=60) as (state, _):
+            assert list(state.open) == [office.submit(sign(asked, "rita")).digest]
+
+
+def test_systemd_hears_what_it_has_asked_for(monkeypatch: pytest.MonkeyPatch) -> None:
+    with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
+        systemd.bind("notify")
+        monkeypatch.setenv("NOTIFY_SOCKET", "/proc/self/cwd/notify")
+        notify_systemd("READY=1")
+        assert systemd.recv(100) == b"READY=1"

@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+import re
+from pathlib import Path
+
+import pytest
+
+from coordinator.process.running_log import LineFormat
+from coordinator.server.settings import change_setting
+from quorumseal.cli.refusals import ExplainedError
+from tests.stage.console import FOLDER, add_setting, set_up, settings
+
+FILE = FOLDER / "coordinator.toml"
+
+
+def write_setting(line: str) -> None:
+    FILE.write_text(re.sub(f"(?m)^{line.split()[0]} .*", "", FILE.read_text()))
+    add_setting(line)
+
+
+def test_paths_begin_in_the_folder_and_an_add_ons_table_is_left_to_it() -> None:
+    set_up()
+    for line in ('publish_to = ["a", "/srv/b"]', 'database = "sqlite:///x.db"', 'log_format = "json"'):
+        write_setting(line)
+    add_setting('[notifications]\nanything = "goes"')
+    read, folder = settings(), FOLDER.absolute()
+    assert (read.publish_to, read.database) == ((folder / "a", Path("/srv/b")), str(folder / "x.db"))
+    assert (read.high_water_mark.parent, read.log_format, read.metrics) == (folder, LineFormat.JSON, None)
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        'listen = "7443"',
+        'listen = "a.example:70000"',
+        'address = "0.0.0.0:7443"',
+        'address = "a.example:7443,b.example"',
+        'address = "a.example:0"',
+        "log_key = []",
+        "publish_to = [1]",
+        "metrics = true",
+        'log_format = "xml"',
+        "max_calls = 0",
+        "high_water_mark = 2027-01-04",
+        'publish-to = "a"',
+    ],
+)
+def test_a_wrong_setting_is_named(line: str) -> None:
+    set_up()
+    write_setting(line)
+    with pytest.raises(ExplainedError, match=f"coordinator.toml has a mistake: .*{line.split()[0]}"):
+        settings()
+
+
+@pytest.mark.parametrize("written", ['"log.key"', "'log.key'", '[\n  "a",\n  "b",\n]'])
+def test_a_changed_setting_leaves_comments_and_all_others(written: str) -> None:
+    set_up()
+    write_setting(f"log_key = {written}  # mine")
+    before = FILE.read_text()
+    change_setting(settings().folder, "log_key", ["a\\1", 'b"'])
+    assert settings().log_key == ("a\\1", 'b"')
+    assert FILE.read_text() == before.replace(f"{written}  # mine", '["a\\\\1", "b\\""]  # mine')
+
+
+@pytest.mark.slow
+def test_the_logs_key_opens_only_with_its_passphrase() -> None:
+    Path("passphrase").write_text("correct horse\n")
+    Path("passphrase").chmod(0o600)
+    set_up("--passphrase-file passphrase").open_log_key("log.key")
+    Path("passphrase").write_text("another\n")
+    with pytest.raises(ExplainedError) as refused:
+        settings().open_log_key("log.key")
+    assert refused.value.code == "key.passphrase"

@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An operator's commands in this process, where a story of real processes would only be slower."""
+
+import shlex
+from contextlib import redirect_stderr, redirect_stdout
+from datetime import UTC, datetime
+from io import StringIO
+from pathlib import Path
+from typing import Final
+
+from coordinator.server.settings import CoordinatorSettings, Folder, read_settings
+from quorumseal.cli.main import main
+from quorumseal.keys.key_files import write_key_file
+from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
+from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.wire.link import LogPage
+from quorumseal.wire.parcels import write_parcel
+from tests.stage.documents import DAY
+from tests.stage.keys import secret
+from tests.stage.office import Office
+from tests.stage.team import Answer
+
+THREE: Final = "--product widget --signer alice=engineering --signer bob=security --signer carol=release"
+FOLDER: Final = Path("quorumseal-coordinator")
+
+
+def type_in(line: str, *, ends: int | None = 0) -> Answer:
+    """Run ``quorumseal LINE`` in the present folder."""
+    with redirect_stdout(StringIO()) as out, redirect_stderr(StringIO()) as err:
+        answer = Answer(main(shlex.split(line)), out.getvalue(), err.getvalue())
+    assert ends in (None, answer.exit), answer.text
+    return answer
+
+
+def set_up(options: str = "", organisation: str = "acme") -> CoordinatorSettings:
+    type_in(f"coordinator init {organisation} {THREE} --listen 127.0.0.1:0 {options}")
+    return settings()
+
+
+def settings() -> CoordinatorSettings:
+    return read_settings(Folder(path=FOLDER))
+
+
+def add_setting(line: str) -> None:
+    with (FOLDER / "coordinator.toml").open("a") as file:
+        file.write(f"{line}\n")
+
+
+def office_of_yesterday() -> Office:
+    office = Office(at=cut_to_milliseconds(datetime.now(UTC)) - DAY)
+    office.release()
+    return office
+
+
+def copy_log(office: Office, name: str) -> str:
+    """Write what ``fetch --log`` would."""
+    entries, origin = tuple(each.entry.data for each in office.store.entries), office.state.policy.log.origin
+    page = LogPage(origin=origin, start=0, entries=entries, checkpoint=office.checkpoint(), is_last=True)
+    write_parcel(name, [page])
+    return name
+
+
+def set_up_founded(options: str = "") -> Office:
+    """Make the folder of a coordinator that has an office's log, and its key."""
+    set_up(options)
+    office, key = office_of_yesterday(), secret("log")
+    assert isinstance(key, Ed25519PrivateKey)
+    (FOLDER / "log.key").unlink()
+    write_key_file(str(FOLDER / "log.key"), key, None)
+    type_in(f"coordinator restore {copy_log(office, 'first.parcel')}")
+    return office
