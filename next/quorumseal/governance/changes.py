@@ -62,7 +62,8 @@ def draft_change(
             )
             agents[name] = enrolment.agent_key
             without_keys.discard(name)
-    plan = replace(plan, without_keys=frozenset(without_keys))
+    has_ended = plan.expires == state.policy.expires and plan.expires <= at and bool(doomed)
+    plan = replace(plan, without_keys=frozenset(without_keys), expires=None if has_ended else plan.expires)
     check_plan(plan, is_founding=False)
     keyring = replace(old, signing=signing, agents=agents, revoked=_revoke(doomed, wishes.since, memory, at))
     past = Past(root=state.root, history=state.policy.lineage, seen=memory.heads[-1])

@@ -43,7 +43,7 @@ def check_founding(
     for each in policy.signers:
         if each.keys and (len(each.keys) > 1 or each.keys[0].is_passkey or each.name not in keyring.agents):
             raise unsafe(f"The founding lists keys for {each.name} that no join makes")
-    _check_expiry(policy, at)
+    check_expiry(policy, at)
     return root
 
 
@@ -71,7 +71,7 @@ def check_change(proposal: Proposal, memory: Memory, *, at: datetime) -> None:
             raise unsafe("The proposal would let a revoked key count for more than it does now")
     if terms.drill != state.terms.drill:
         raise unsafe("A drill stays a drill, and nothing else becomes one", "Found another organisation.")
-    _check_expiry(policy, at)
+    check_expiry(policy, at)
 
 
 def check_sponsored(proposal: Proposal, memory: Memory, *, at: datetime) -> None:
@@ -117,7 +117,9 @@ def _check_keys(policy: Policy) -> None:
         raise unsafe("The proposal lists a key that this version cannot use")
 
 
-def _check_expiry(policy: Policy, at: datetime) -> None:
+def check_expiry(policy: Policy, at: datetime) -> None:
     if not at < policy.expires <= at + MAX_POLICY_LIFE:
         reason = f"The policy ends on {expiry_text(policy.expires)}, which is not within the next two years"
-        raise unsafe(reason, "Check this machine's clock, and expires in policy.toml.")
+        raise unsafe(
+            reason, "Check this machine's clock. A member of the root renews it:", "policy edit --renew"
+        )

@@ -15,7 +15,7 @@ from quorumseal.governance.words import (
     some_of,
     span_text,
 )
-from quorumseal.kernel.policy import Action, Policy, Root
+from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, Signer
 from quorumseal.rules.terms import Terms, terms_of
 from quorumseal.terminal.times import duration_text
@@ -36,7 +36,7 @@ def describe(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line
             if each.machine
         ),
         *_rules(policy),
-        *_terms(terms_of(policy), policy),
+        *_terms(terms_of(policy)),
         *(
             ("release key", f"{key_text(each.key)} signs {all_of(each.products)}")
             for each in policy.release_keys
@@ -77,13 +77,12 @@ def _rules(policy: Policy) -> Iterator[Line]:
         )
 
 
-def _terms(terms: Terms, policy: Policy) -> Iterator[Line]:
+def _terms(terms: Terms) -> Iterator[Line]:
     extensions = count_text(terms.max_extensions, "extension")
     yield "deadline", f"{span_text(terms.deadline)} ({calendar_text(terms.calendar)}); {extensions}"
     if terms.turns:
         yield "invited", ", then ".join(terms.turns)
-    if any(rule.action is Action.BREAK_GLASS for rule in policy.rules):
-        veto, report = duration_text(terms.veto_window), duration_text(terms.report_within)
-        yield "emergencies", f"{terms.break_glass_per_quarter} a quarter; {veto} to veto; {report} to report"
+    veto, report = duration_text(terms.veto_window), duration_text(terms.report_within)
+    yield "emergencies", f"{terms.break_glass_per_quarter} a quarter; {veto} to veto; {report} to report"
     if terms.drill:
         yield "drill", "one person has all the keys, so verify refuses its releases"

@@ -7,6 +7,7 @@ Something weakens if it may let a release pass that would not have passed, or gi
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Set
 from datetime import timedelta
+from operator import itemgetter
 from typing import Final
 
 from quorumseal.governance.plan import EVERYONE, witness_owner
@@ -93,7 +94,7 @@ def _standing(signer: Signer) -> str:
 def _keys(old: Policy, new: Policy) -> Iterator[Difference]:
     before, after = _held(old), _held(new)
     was, now = ({each.id: each.good_until for each in policy.revoked_keys} for policy in (old, new))
-    for name, kind, key in _sorted(before ^ after):
+    for name, kind, key in sorted([*_sorted(before - after), *_sorted(after - before)], key=itemgetter(0)):
         if (name, kind, key) in after:
             yield Difference(name, f"new {kind} {key_text(key)}", weakens=True)
         else:

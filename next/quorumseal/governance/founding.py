@@ -14,7 +14,7 @@ from quorumseal.governance.workability import check_plan
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key
-from quorumseal.proofs.strict_json.values import check_name
+from quorumseal.proofs.strict_json.values import check_log_origin, check_name
 from quorumseal.rules.history import History
 from quorumseal.rules.policies import read_root
 from quorumseal.rules.proposals import Enrolment, Proposal
@@ -37,6 +37,8 @@ def suggest_policy_file(
 def read_founders(policy_file: str) -> tuple[str, tuple[str, ...]]:
     """Return the organisation and whom to invite; refuse a file with which nobody could work."""
     plan = _read_first_plan(policy_file)
+    for name in plan.roles_of:
+        check_log_origin(f"{plan.organisation}/{name}")  # that of a witness
     return plan.organisation, tuple(name for name in plan.roles_of if name not in plan.without_keys)
 
 

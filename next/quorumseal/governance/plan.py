@@ -12,6 +12,8 @@ from quorumseal.value import Value, replace
 
 EVERYONE: Final = "everyone"
 """The role that every person has, and no machine."""
+ANYBODY: Final = "anybody"
+"""What screens call it, so no role has this name."""
 
 
 class Plan(Value):

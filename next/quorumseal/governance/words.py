@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence, Set
 from datetime import datetime, time, timedelta
 from typing import Final
 
-from quorumseal.governance.plan import EVERYONE
+from quorumseal.governance.plan import ANYBODY, EVERYONE
 from quorumseal.kernel.policy import Root, Rule
 from quorumseal.kernel.quorum import Need, count_seats
 from quorumseal.kernel.signers import Key, load_key
@@ -58,7 +58,7 @@ def _need_text(need: Need) -> str:
 
 def roles_text(roles: Set[str]) -> str:
     """Return who has one of these roles."""
-    return all_of(["anybody"] * (EVERYONE in roles) + sorted(roles - {EVERYONE}), "or")
+    return all_of([ANYBODY] * (EVERYONE in roles) + sorted(roles - {EVERYONE}), "or")
 
 
 def rule_text(rule: Rule) -> str:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Set
 from zoneinfo import ZoneInfo
 
 from quorumseal.governance.mistakes import mistake, unworkable
-from quorumseal.governance.plan import EVERYONE, Plan
+from quorumseal.governance.plan import ANYBODY, EVERYONE, Plan
 from quorumseal.governance.seats import asking_in_vain, can_be_filled, requesters_of, rules_for
 from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
 from quorumseal.kernel.signers import MAX_SIGNERS, Signer
@@ -43,6 +43,8 @@ def _check_names(plan: Plan) -> None:
     _check_known("without_keys", plan.without_keys, plan.roles_of.keys(), "person")
     _check_known("[witnesses]", plan.witnesses or (), plan.roles_of.keys(), "person or machine")
     roles = {EVERYONE}.union(*plan.roles_of.values())
+    if ANYBODY in roles:
+        raise mistake(f"A role called {ANYBODY} would look like {EVERYONE}")
     _check_known("terms.turns", plan.terms.turns, roles, "role")
     for rule in plan.rules:
         named = {*rule.requesters, *rule.veto, *(need.role for need in rule.quorum)}

@@ -6,6 +6,7 @@ from argparse import ArgumentParser, Namespace
 from quorumseal.cli.refusals import Exit
 from quorumseal.governance.advice import advise
 from quorumseal.governance.changes import Wishes
+from quorumseal.governance.checks import check_expiry
 from quorumseal.governance.description import describe
 from quorumseal.governance.founding import rehearse_founding
 from quorumseal.governance.plan import Plan
@@ -58,6 +59,7 @@ def _check_change(agent: Agent, plan: Plan, file: str, *, as_json: bool) -> None
 
 def _check_founding(plan: Plan, file: str, *, as_json: bool) -> None:
     root, policy = rehearse_founding(plan, at=now())
+    check_expiry(policy, now())
     lines, warnings = describe(root, policy, with_keys=False), advise(root, policy, at=now())
     if as_json:
         print_json({"done": True, "description": lines, "warnings": warnings})

@@ -6,6 +6,7 @@ Until then everything is the coordinator's word, so each screen is made from sig
 
 import os
 import time
+from collections.abc import Iterable
 from datetime import timedelta
 from typing import Final
 
@@ -19,6 +20,7 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.trust import Trust
 from quorumseal.record.marks import Mark
+from quorumseal.rules.policies import all_policies
 from quorumseal.rules.proposals import Proposal, awaited_signers, merge_proposals, sign_proposal
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.foreign_text import visible
@@ -32,7 +34,16 @@ from signer_agent.signing.statements import now
 
 _FIRST_PAUSE_SECONDS: Final = 0.1
 _MAX_PAUSE_SECONDS: Final = 2.0
-_UNCHECKED: Final = "Nobody compared the code, so a hostile coordinator could have put in keys of its own"
+_UNCHECKED: Final = "No code was compared, so the coordinator could have put in keys of its own"
+
+
+def check_code(code: str, policies: Iterable[Policy]) -> None:
+    typed = "".join(code.lower().removeprefix("sha256:").split())
+    if all(typed != code_of(each.digest).replace(" ", "") for each in policies):
+        reason = "The coordinator shows a policy with another code than the one that you gave"
+        raise ExplainedError(
+            "join.code", reason, "Ask a colleague for the whole code that policy show prints today."
+        )
 
 
 class Confirmation:
@@ -87,7 +98,7 @@ class Confirmation:
             raise ExplainedError("join.changed", reason, next_step)
         root = check_founding(proposal, settings.organisation, settings.name, own_keys(settings), at=now())
         signs = settings.name in awaited_signers(proposal, None)
-        if signs or not self._has_confirmed(root.digest, policy.digest):
+        if signs or self._code or not self._has_confirmed(root.digest, policy.digest):
             self._confirm_founding(root, policy, signs=signs)
         self._shown = policy.digest
         if signs:
@@ -119,6 +130,8 @@ class Confirmation:
             raise ExplainedError("join.other", reason, "Ask its operator for another invitation.")
         if not self._has_confirmed(first_root, state.policy.lineage[0]):
             self._confirm_founded(state)
+        elif self._code is not None:
+            check_code(self._code, [each.policy for each in all_policies(self._agent.history)])
         trust = Trust(
             organisation=organisation,
             root=first_root,
@@ -142,22 +155,16 @@ class Confirmation:
             self._screen.say(Mark.WARNING, f"It lists keys for {name} that are not in this home", indent=GAP)
         self._compare(
             state.policy,
-            "Call a colleague: their quorumseal policy show must show this code.",
+            "Call a colleague: quorumseal policy show must give them this code.",
             signs=False,
         )
 
     def _compare(self, policy: Policy, heading: str, *, signs: bool) -> None:
         if self._code is None:
             draw_code(self._screen, heading, policy)
-        elif "".join(self._code.lower().removeprefix("sha256:").split()) == code_of(policy.digest).replace(
-            " ", ""
-        ):
-            self._screen.say(Mark.PROVED, "It has the code that you gave", indent=GAP)
         else:
-            reason = "The coordinator shows a policy with another code than the one that you gave"
-            raise ExplainedError(
-                "join.code", reason, "Ask a colleague for today's code: quorumseal policy show"
-            )
+            check_code(self._code, [policy])
+            self._screen.say(Mark.PROVED, "It has the code that you gave", indent=GAP)
         if self._yes and self._code is None:
             self._screen.say(Mark.UNKNOWN, _UNCHECKED)
         if signs:

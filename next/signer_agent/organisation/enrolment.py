@@ -42,12 +42,11 @@ def prepare_home(
         agent_key=home.folder / "agent.key",
     )
     # The coordinator may have refused the key of an earlier run.
-    chooses_again = (
-        settings.key and (choice.source or choice.is_new) and not os.path.lexists(home.folder / _ENROLLED)
-    )
+    chooses_again = settings.key and (choice.source or choice.is_new) and not has_enrolled(home)
     if chooses_again or (signs and earlier is None):
         source = choose_key(choice, home.folder / "signing.key", screen, yes=yes)
-        settings = replace(settings, key=source, passphrase_file=choice.passphrase_file)
+        settings = replace(settings, key=source)
+    settings = replace(settings, passphrase_file=choice.passphrase_file or settings.passphrase_file)
     if earlier is None and not os.path.lexists(settings.agent_key):
         create_key_file(str(settings.agent_key), None)
     home.write_settings(
@@ -79,6 +78,10 @@ def enrol(agent: Agent, invitation: Invitation) -> None:
     with closing(connect(settings.coordinator, certificate, settings.organisation, invitation.key)) as link:
         link.enroll(envelope)
     replace_file(marker, voucher.id.encode())
+
+
+def has_enrolled(home: Home) -> bool:
+    return os.path.lexists(home.folder / _ENROLLED) or home.read_trust() is not None
 
 
 def own_keys(settings: AgentSettings) -> tuple[Key, ...]:

@@ -12,14 +12,15 @@ from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.words import code_of, fingerprint, root_text
 from quorumseal.kernel.policy import Action
 from quorumseal.record.marks import Mark
+from quorumseal.rules.policies import all_policies
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.wire.invitations import Invitation, read_invitation
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import Home
-from signer_agent.organisation.confirmation import Confirmation
-from signer_agent.organisation.enrolment import enrol, own_keys, prepare_home
+from signer_agent.organisation.confirmation import Confirmation, check_code
+from signer_agent.organisation.enrolment import enrol, has_enrolled, own_keys, prepare_home
 from signer_agent.organisation.own_keys import KeyChoice, add_key_options
 from signer_agent.organisation.proposals import open_proposals
 from signer_agent.organisation.screens import explaining, open_screen
@@ -48,9 +49,11 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     home, screen = Home.find(arguments.home), open_screen(as_json=arguments.json)
-    invitation = _find_invitation(arguments.line, home)
+    is_air_gapped = bool(arguments.out or arguments.source)
+    goes_on = arguments.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
+    invitation = None if goes_on else _read_line(arguments.line)
     if invitation is not None:
-        choice, is_air_gapped = KeyChoice.of(arguments), bool(arguments.out or arguments.source)
+        choice = KeyChoice.of(arguments)
         prepare_home(home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=arguments.yes)
     is_first_time = home.read_trust() is None
     with open_agent(arguments) as agent, explaining(home):
@@ -65,15 +68,15 @@ def run(arguments: Namespace) -> int:
         elif invitation is not None and _has_signed_new_log(agent, yes=arguments.yes, as_json=arguments.json):
             return Exit.DONE
         state = agent.sync()
+        if arguments.code is not None:
+            check_code(arguments.code, [each.policy for each in all_policies(agent.history)])
         if arguments.at_login or (arguments.at_login is None and is_first_time and not arguments.yes):
             _offer_login(agent, screen, asks=not arguments.at_login)
         _report_joined(agent, state, screen, as_json=arguments.json)
     return Exit.DONE
 
 
-def _find_invitation(line: str | None, home: Home) -> Invitation | None:
-    if line is None and home.has_joined:
-        return None
+def _read_line(line: str | None) -> Invitation:
     if line in (None, "-"):
         line = ask("Your invitation: ") if can_ask() else sys.stdin.readline(_MAX_LINE_CHARS)
     return read_invitation(line or "")
@@ -163,7 +166,8 @@ def _draw_newcomer(agent: Agent, state: LogState, screen: Screen) -> None:
         first = "sign"
     else:
         first = f"edit --add {name}"
-    screen.command("The first of them runs:", f"quorumseal policy {first}")
+    hint = ", with --machine if this is one" if name not in keyring.signing else ""
+    screen.command(f"The first of them runs{hint}:", f"quorumseal policy {first}")
 
 
 def _own_json(agent: Agent) -> dict[str, object]:

@@ -96,11 +96,6 @@ def show_and_sign(
 ) -> None:
     state, screen = memory.state, open_screen(as_json=as_json)
     review = review_change(proposal, memory, at=now())
-    sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
-    if not sources:
-        raise ExplainedError(
-            "proposal.not_yours", "No key of this machine counts for this proposal", "Leave it to the root."
-        )
     question = f"Change the policy of {state.root.organisation}?"
     screen.say(
         Mark.WAITING, f"{question} {all_of(review.signed_by)} signed this." if review.signed_by else question
@@ -113,6 +108,11 @@ def show_and_sign(
             Mark.UNKNOWN,
             f"When the keys were stolen. This assumes {assumed}; if you know better, add --since TIME",
             indent=GAP,
+        )
+    sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
+    if not sources:
+        raise ExplainedError(
+            "proposal.not_yours", "No key of this machine counts for this proposal", "Leave it to the root."
         )
     confirm(yes=yes)
     for source in sources:
