@@ -31,10 +31,15 @@ class Delivery(Value):
     """None if a statement stands in the log, or if the coordinator took anything else."""
 
 
+def _is_founding(agent: Agent) -> bool:
+    """Whether there is no log yet.  An air-gapped founder's keys and signature travel before there is one."""
+    return agent.home.read_trust() is None and agent.read_unconfirmed() is None
+
+
 def write_copy(agent: Agent, path: str) -> None:
     """Write all that an air-gapped signer, an auditor or a restore needs; ``agent.stale`` may be set."""
-    state, pending = agent.sync_if_possible(), list[Item]()
-    for case in state.open.values():
+    state, pending = None if _is_founding(agent) else agent.sync_if_possible(), list[Item]()
+    for case in state.open.values() if state else ():
         for statement in (case.request, *(each.decision for each in case.ceremony.decisions)):
             agent.attachments(attachments_of(statement))
     if agent.stale is None or agent.stale.code != "coordinator.unreachable":
@@ -44,16 +49,17 @@ def write_copy(agent: Agent, path: str) -> None:
                 *found.proposals,
                 *(SignedItem(envelope=e, is_enrolment=True) for e in found.enrolments),
             ]
-    write_parcel(path, chain(agent.copy(), pending))
+    write_parcel(path, chain(agent.copy() if state else (), pending))
 
 
 def deliver_parcel(agent: Agent, path: str) -> list[Delivery]:
     """Send what an air-gapped signer wrote with ``--out``.  Doing so again is harmless."""
-    agent.sync()
+    sync = agent.read_unconfirmed if _is_founding(agent) else agent.sync
+    sync()
     for _ in _read_deliverable(path):
         pass  # nothing of a damaged file is sent: its end may have been a rejection
     sent = [(item, _send(agent, item, attachments)) for item, attachments in _read_deliverable(path)]
-    agent.sync()
+    sync()
     return [_judge(agent, item, refusal) for item, refusal in sent]
 
 

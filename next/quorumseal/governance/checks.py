@@ -77,9 +77,10 @@ def check_change(proposal: Proposal, memory: Memory, *, at: datetime) -> None:
 def check_sponsored(proposal: Proposal, memory: Memory, *, at: datetime) -> None:
     """Refuse what no member of the present root has signed, unless a coordinator has a right to ask for it.
 
-    The proposal has only valid signatures.
+    The proposal has only valid signatures.  One on the next root is not enough: anybody could put another
+    policy beside it.
     """
-    if proposal.policy_signatures if proposal.root is None else proposal.root_signatures:
+    if proposal.policy_signatures and (proposal.root is None or proposal.root_signatures):
         return
     policy, state = proposal.policy, memory.state
     allowed = draft_log_change(

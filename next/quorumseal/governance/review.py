@@ -54,11 +54,7 @@ def review_change(proposal: Proposal, memory: Memory, *, at: datetime) -> Review
         ),
         unknowns=tuple(_to_compare(policy, state.policy)),
         void=void,
-        signed_by=tuple(
-            sorted(
-                {*_signers(state.root, proposal.root_signatures), *_signers(root, proposal.policy_signatures)}
-            )
-        ),
+        signed_by=tuple(sorted(_signers(root, proposal.policy_signatures))),
     )
 
 

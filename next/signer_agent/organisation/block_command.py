@@ -16,7 +16,6 @@ from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
-from quorumseal.rules.blocks import keys_of
 from quorumseal.rules.notes import Block
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.foreign_text import as_word
@@ -24,7 +23,7 @@ from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.wire.invitations import CODE_BYTES, Invitation, certificate_fingerprint
 from signer_agent.agent import Agent, add_agent_options, open_agent
-from signer_agent.organisation.screens import open_screen
+from signer_agent.organisation.screens import CARRY, open_screen
 from signer_agent.signing.statements import attach, check_draft, now, sign_and_send
 
 ABOUT = """\
@@ -47,40 +46,24 @@ def run(arguments: Namespace) -> int:
     with open_agent(arguments) as agent:
         state = agent.sync()
         keys = _choose_keys(agent, state, name, arguments.key)
-        try:
-            line = _block(agent, screen, name, keys, arguments.why, yes=arguments.yes) if keys else None
-            is_blocked = {key.id for key in keys} <= agent.state.blocked
-        except Refusal as refusal:
-            # Whoever has blocked their own agent cannot read the log that would show it.
-            if (refusal.code, name) != ("key.blocked", agent.settings.name):
-                raise
-            line, is_blocked = None, True
+        line, is_claimed = None, False
+        if keys:
+            line, is_claimed = _block(agent, screen, name, keys, arguments.why, yes=arguments.yes)
+        is_blocked = is_claimed or {key.id for key in keys} <= agent.state.blocked
         if arguments.json:
-            print_json(
-                {
-                    "done": True,
-                    "blocked": is_blocked,
-                    "keys": list(map(fingerprint, keys)),
-                    "invitation": line,
-                }
-            )
+            named = list(map(fingerprint, keys))
+            print_json({"done": True, "blocked": is_blocked, "keys": named, "invitation": line})
         elif not keys:
             screen.say(Mark.PROVED, f"The policy lists no key of {name} any more.")
             screen.command("To see what is revoked:", agent.home.command("policy show --keys"))
         elif is_blocked:
-            _draw_blocked(agent, screen, name, line)
+            _draw_blocked(agent, screen, name, line, Mark.CLAIM if is_claimed else Mark.PROVED)
         elif agent.is_air_gapped:
-            screen.say(
-                Mark.WAITING, "You signed. Carry the file to a colleague, who sends it by quorumseal submit."
-            )
+            screen.say(Mark.WAITING, f"You signed. {CARRY}")
         else:
-            screen.say(
-                Mark.WAITING, f"You signed. {name}'s keys still work, until a second person blocks them."
-            )
-            screen.command(
-                "They run:",
-                f"quorumseal key block {name}" + "".join(f" --key {each}" for each in arguments.key),
-            )
+            narrowed = "".join(f" --key {each}" for each in arguments.key)
+            screen.say(Mark.WAITING, f"You signed. To block all these keys of {name} takes a second person.")
+            screen.command("They run:", f"quorumseal key block {name}{narrowed}")
     return Exit.DONE
 
 
@@ -100,8 +83,8 @@ def _choose_keys(agent: Agent, state: LogState, name: str, chosen: Sequence[str]
 
 def _block(
     agent: Agent, screen: Screen, name: str, keys: list[Key], why: str | None, *, yes: bool
-) -> str | None:
-    """Return the invitation for the owner's next machine, if this block has made it count."""
+) -> tuple[str | None, bool]:
+    """Return an invitation, if this block has made it count, and whether this agent is shut out."""
     state, ids = agent.state, frozenset(key.id for key in keys)
     reasons = [attach(why.encode(errors="replace"))] if why else []
     invitation = None if name == agent.settings.name or agent.is_air_gapped else _invite(agent, name)
@@ -118,7 +101,7 @@ def _block(
         check_draft(agent, block)
     except Refusal as refusal:
         if refusal.code == "block.repeated":
-            return None
+            return None, False
         raise
     screen.say(Mark.WAITING, f"Block these keys of {name}? That cannot be undone.")
     agent_key = keyring_of(state.policy).agents.get(name)
@@ -128,8 +111,14 @@ def _block(
         warning = "The root cannot do without them. If one is a spare key, name only the others with --key"
         screen.say(Mark.WARNING, warning, indent=GAP)
     confirm(yes=yes)
-    state = sign_and_send(agent, block, reasons)
-    return str(invitation) if (name, block.invitation) in state.invitations(at=now()) else None
+    try:
+        state = sign_and_send(agent, block, reasons)
+    except Refusal as refusal:
+        # Whoever has blocked their own agent cannot read the log that would show it.
+        if (refusal.code, name) == ("key.blocked", agent.settings.name):
+            return None, True
+        raise
+    return str(invitation) if (name, block.invitation) in state.invitations(at=now()) else None, False
 
 
 def _invite(agent: Agent, name: str) -> Invitation:
@@ -144,12 +133,7 @@ def _invite(agent: Agent, name: str) -> Invitation:
     )
 
 
-def _draw_blocked(agent: Agent, screen: Screen, name: str, invitation: str | None) -> None:
-    mark = (
-        Mark.PROVED
-        if keys_of(name, agent.state.policy, agent.state.root) & agent.state.blocked
-        else Mark.CLAIM
-    )
+def _draw_blocked(agent: Agent, screen: Screen, name: str, invitation: str | None, mark: Mark) -> None:
     screen.say(mark, f"The keys of {name} are blocked. Consumers trust them until they are revoked.")
     if invitation is None:
         screen.command("For a new machine, the operator runs:", f"quorumseal coordinator invite {name}")

@@ -75,7 +75,7 @@ def run(arguments: Namespace) -> int:
     )
     with open_agent(arguments) as agent:
         state = agent.sync_if_possible()
-        proposals.require_root_member(agent, state)
+        proposals.check_may_propose(agent)
         plan = plan_of(state.root, state.policy)
         edited = (
             _edit(agent, plan)
@@ -129,6 +129,7 @@ def _propose(agent: Agent, plan: Plan, wishes: Wishes, *, yes: bool, as_json: bo
         raise ExplainedError(
             "policy.unchanged", "That would change nothing", "See what holds:", command=command
         )
+    proposals.check_may_propose(agent, proposal)
     proposals.show_and_sign(agent, proposal, memory, since=wishes.since, yes=yes, as_json=as_json)
 
 

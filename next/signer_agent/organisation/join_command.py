@@ -23,7 +23,7 @@ from signer_agent.organisation.confirmation import Confirmation, check_code
 from signer_agent.organisation.enrolment import enrol, has_enrolled, own_keys, prepare_home
 from signer_agent.organisation.own_keys import KeyChoice, add_key_options
 from signer_agent.organisation.proposals import open_proposals
-from signer_agent.organisation.screens import explaining, open_screen
+from signer_agent.organisation.screens import CARRY, explaining, open_screen
 from signer_agent.organisation.sign_command import sign_what_waits
 
 ABOUT: Final = """\
@@ -117,7 +117,7 @@ def _report_waiting(agent: Agent, confirmation: Confirmation, screen: Screen, *,
     if as_json:
         print_json({**_own_json(agent), "done": False, "awaited": confirmation.awaited})
     elif agent.is_air_gapped:
-        screen.say(Mark.WAITING, "Carry the file to a colleague, who sends it by quorumseal submit.")
+        screen.say(Mark.WAITING, CARRY)
         screen.command("Then, with their fetch --log:", agent.home.command("join --from FILE --out FILE"))
     else:
         screen.say(Mark.WAITING, f"{agent.settings.organisation} waits for {confirmation.waits_for}.")

@@ -33,7 +33,7 @@ from quorumseal.value import plain
 from quorumseal.wire.link import Pending
 from signer_agent.agent import Agent
 from signer_agent.organisation.own_keys import find_key
-from signer_agent.organisation.screens import draw_review, open_screen
+from signer_agent.organisation.screens import CARRY, draw_review, open_screen
 from signer_agent.signing.statements import now
 
 NAME_CHARS: Final = 16
@@ -83,12 +83,17 @@ def name_of(proposal: Proposal) -> str:
     return proposal.policy.digest.partition(":")[2][:NAME_CHARS]
 
 
-def require_root_member(agent: Agent, state: LogState) -> None:
-    if not _own_sources(agent, state.root.keys):
-        reason = (
-            f"The policy is changed by {root_text(state.root)}, and this machine has no key that counts there"
-        )
+def check_may_propose(agent: Agent, proposal: Proposal | None = None) -> None:
+    """Others read only what a member of the present root has signed whole: the root, and the policy."""
+    root = agent.state.root
+    if not _own_sources(agent, root.keys):
+        reason = f"The policy is changed by {root_text(root)}, and no key of this machine counts there"
         raise ExplainedError("proposal.not_yours", reason, "Ask one of them to run this command.")
+    if proposal is not None and not _own_sources(agent, (proposal.root or root).keys):
+        reason = "You cannot propose a root in which no key of this machine is left"
+        raise ExplainedError(
+            "proposal.not_yours", reason, "Let somebody propose it who stays, and then sign it."
+        )
 
 
 def show_and_sign(
@@ -106,7 +111,7 @@ def show_and_sign(
         assumed = time_text(doubted_since(revoked, memory, at=now()))
         screen.say(
             Mark.UNKNOWN,
-            f"When the keys were stolen. This assumes {assumed}; if you know better, add --since TIME",
+            f"When the keys were stolen: this assumes {assumed}. If you know, add --since TIME",
             indent=GAP,
         )
     sources = _own_sources(agent, (*state.root.keys, *(proposal.root or state.root).keys))
@@ -136,9 +141,7 @@ def report_proposal(
     if is_adopted:
         _draw_adopted(agent, screen, review, has_new_root=proposal.root is not None)
     elif agent.is_air_gapped:
-        screen.say(
-            Mark.WAITING, "You signed. Carry the file to a colleague, who sends it by quorumseal submit."
-        )
+        screen.say(Mark.WAITING, f"You signed. {CARRY}")
     elif awaited:
         screen.say(Mark.WAITING, f"You signed. It waits for {awaited_text(proposal, state)}.")
         screen.command("They run:", f"quorumseal policy sign {name_of(proposal)}")

@@ -17,7 +17,7 @@ from quorumseal.terminal.screen import print_json
 from quorumseal.value import replace
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organisation.own_keys import KeyChoice, find_key, make_key, sign_enrolment
-from signer_agent.organisation.screens import open_screen
+from signer_agent.organisation.screens import CARRY, open_screen
 
 ABOUT = """\
 Change to a new key, or add a spare one. Your present key vouches for it, and
@@ -96,5 +96,5 @@ def _draw_enrolled(agent: Agent, state: LogState, source: str, *, is_spare: bool
     if is_spare:
         screen.add(f"Keep it away from this machine: {as_word(source)}")
     if agent.is_air_gapped:
-        screen.add("Carry the file to a colleague, who sends it by quorumseal submit.")
+        screen.add(CARRY)
     screen.command("They run:", "quorumseal policy sign")

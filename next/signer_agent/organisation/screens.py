@@ -5,6 +5,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from datetime import datetime
+from typing import Final
 
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.governance.advice import advise, cost_of_lost_key
@@ -17,6 +18,8 @@ from quorumseal.record.marks import Mark
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from signer_agent.home.home import Home
+
+CARRY: Final = "Carry the file to a colleague, who sends it by quorumseal submit."
 
 
 def open_screen(*, as_json: bool) -> Screen:

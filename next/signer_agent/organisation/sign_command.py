@@ -64,11 +64,10 @@ def sign_what_waits(agent: Agent, named: str | None, wishes: Wishes, *, yes: boo
                 for each in proposed:
                     _check(each, memory, wishes.since)
                 return False
-            proposals.require_root_member(agent, state)
+            proposals.check_may_propose(agent, proposal)
     review = review_change(proposal, memory, at=now())
-    if agent.settings.name in review.signed_by and agent.settings.name not in awaited_signers(
-        proposal, state
-    ):
+    name = agent.settings.name
+    if name in review.signed_by and name not in awaited_signers(proposal, state):
         proposals.report_proposal(agent, proposal, review, state, as_json=as_json)
     else:
         proposals.show_and_sign(agent, proposal, memory, since=wishes.since, yes=yes, as_json=as_json)

@@ -77,14 +77,18 @@ def run(arguments: Namespace) -> int:
 
 def _fetch_log(desk: Desk, path: str) -> None:
     write_copy(desk.agent, path)
-    state = desk.agent.state
+    state, name = desk.agent.replica.state, as_word(os.path.basename(path))
     if desk.as_json:
-        print_json({"done": True, "log": path, "entries": state.size, "current": desk.is_current})
+        print_json(
+            {"done": True, "log": path, "entries": state.size if state else 0, "current": desk.is_current}
+        )
+        return
+    if state is None:
+        desk.screen.say(Mark.WAITING, f"{as_word(path)} has what is proposed so far: there is no log yet.")
+        desk.screen.command("On an air-gapped machine:", f"quorumseal join --from {name} --out signed.parcel")
         return
     desk.screen.say(Mark.PROVED, f"{as_word(path)} has the log up to {time_text(state.ledger.at)}.")
-    desk.screen.command(
-        "On an air-gapped machine:", f"quorumseal list --from {as_word(os.path.basename(path))}"
-    )
+    desk.screen.command("On an air-gapped machine:", f"quorumseal list --from {name}")
 
 
 def _fetch_status(desk: Desk, folder: str) -> None:
