@@ -54,23 +54,23 @@ def _answer(words: list[str]) -> int:
     try:
         return _run(name, words[len(name.split()) :]) if name else _answer_without_command(words)
     except Refusal as unexplained:
-        refusal = _explain(unexplained)
+        refusal = _explain(unexplained, words)
         draw_refusal(refusal)
         if name and "--json" in words:
             print_json({COMMANDS[name].claim: False, **refusal.to_json()})
         return exit_code_of(refusal.code)
 
 
-def _explain(refusal: Refusal) -> ExplainedError:
+def _explain(refusal: Refusal, words: list[str]) -> ExplainedError:
     if isinstance(refusal, ExplainedError):
         return refusal
-    from quorumseal.cli.explanations import explain_to_member
+    from quorumseal.cli.explanations import explain_to_member, home_option
     from quorumseal.governance.mistakes import PolicyError
 
     if isinstance(refusal, PolicyError):
-        command = refusal.command and f"quorumseal {refusal.command}"
+        command = refusal.command and f"quorumseal {refusal.command}{home_option(words)}"
         return ExplainedError(refusal.code, refusal.reason, refusal.next_step, command=command)
-    return explain_to_member(refusal)
+    return explain_to_member(refusal, home_option(words))
 
 
 def _run(name: str, words: list[str]) -> int:

@@ -2,14 +2,18 @@
 """How a command ends without success: an exit code for scripts, a sentence and a next step for people."""
 
 import sys
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from datetime import datetime
 from enum import IntEnum
 from typing import Final
 
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Fact, Refusal
+from quorumseal.terminal.foreign_text import as_word, visible
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.times import time_text
 
 
 class Exit(IntEnum):
@@ -38,6 +42,8 @@ _EXITS: Final = {
     "clock.behind": Exit.CANNOT_TELL,
     "coordinator.unreachable": Exit.CANNOT_TELL,
 }
+_FILE_NAMES: Final = ("document", "kept", "trust", "path", "name")
+_MAX_LISTED: Final = 5
 
 
 def exit_code_of(code: str) -> Exit:
@@ -72,6 +78,25 @@ class ExplainedError(Refusal):
         next_step = f"{self.next_step} {self.command}".rstrip()
         words = {"reason": self.reason, "next_step": next_step, "warnings": self.warnings}
         return {"code": self.code, "exit": int(exit_code_of(self.code)), **words}
+
+
+def fill_row(rows: Iterable[tuple[str, ...]], code: str, texts: Mapping[str, str]) -> tuple[str, ...] | None:
+    """Return the words of the first row for a code whose facts are all there."""
+    for _, *words in (row for row in rows if row[0] == code):
+        with suppress(KeyError):
+            return tuple(each.format_map(texts) for each in words)
+    return None
+
+
+def fact_text(name: str, fact: Fact) -> str:
+    match fact:
+        case datetime():
+            return time_text(fact)
+        case tuple():
+            listed, more = ", ".join(map(as_word, fact[:_MAX_LISTED])), len(fact) - _MAX_LISTED
+            return f"{listed} and {more:,} more" if more > 0 else listed
+        case _:
+            return as_word(str(fact)) if name in _FILE_NAMES else visible(str(fact))
 
 
 def draw_refusal(refusal: ExplainedError) -> None:

@@ -2,14 +2,11 @@
 """What each refusal means to a consumer, and what to do next."""
 
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
-from datetime import datetime
+from contextlib import contextmanager
 from typing import Final
 
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.cli.refusals import ExplainedError, fact_text, fill_row
 from quorumseal.refusal import Fact, Refusal
-from quorumseal.terminal.foreign_text import as_word, visible
-from quorumseal.terminal.times import time_text
 
 _AGAIN: Final = "Get it again from {organisation}. If that does not help, tell them."
 _REPORT: Final = "Tell {organisation}: their tools write no such file."
@@ -102,9 +99,6 @@ EXPLANATIONS: Final = (
 )
 # fmt: on
 
-_FILE_NAMES: Final = ("document", "kept", "trust", "path", "name")
-_MAX_LISTED: Final = 5
-
 
 @contextmanager
 def explaining(**known: Fact) -> Iterator[None]:
@@ -118,24 +112,8 @@ def explaining(**known: Fact) -> Iterator[None]:
 
 
 def explain(refusal: Refusal, **known: Fact) -> ExplainedError:
-    code, facts = refusal.code, refusal.facts
-    texts = {name: _fact_text(name, fact) for name, fact in {**facts, **known}.items()}
-    for _, reason, next_step in (row for row in EXPLANATIONS if row[0] == code):
-        with suppress(KeyError):
-            words = reason.format_map(texts), next_step.format_map(texts)
-            return ExplainedError(code, *words, facts=facts)
+    texts = {name: fact_text(name, fact) for name, fact in {**refusal.facts, **known}.items()}
     # A missing sentence must not turn a refusal into a crash.
-    return ExplainedError(
-        code, "a rule of format 1 is broken", "The specification has its code.", facts=facts
-    )
-
-
-def _fact_text(name: str, fact: Fact) -> str:
-    match fact:
-        case datetime():
-            return time_text(fact)
-        case tuple():
-            listed, more = ", ".join(map(as_word, fact[:_MAX_LISTED])), len(fact) - _MAX_LISTED
-            return f"{listed} and {more:,} more" if more > 0 else listed
-        case _:
-            return as_word(str(fact)) if name in _FILE_NAMES else visible(str(fact))
+    words = fill_row(EXPLANATIONS, refusal.code, texts)
+    reason, next_step = words or ("a rule of format 1 is broken", "The specification has its code.")
+    return ExplainedError(refusal.code, reason, next_step, facts=refusal.facts)

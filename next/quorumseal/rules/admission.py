@@ -20,6 +20,7 @@ from quorumseal.rules.blocks import add_block
 from quorumseal.rules.cases import Case, release_name
 from quorumseal.rules.declarations import check_declaration, check_open
 from quorumseal.rules.endings import last_chance, supersedes
+from quorumseal.rules.file_names import check_names
 from quorumseal.rules.history import History
 from quorumseal.rules.notes import (
     Block,
@@ -34,7 +35,7 @@ from quorumseal.rules.notes import (
 from quorumseal.rules.state import LogState, case_of
 from quorumseal.rules.statements import MAX_STATEMENT_BYTES, check_statement
 from quorumseal.rules.turns import count_at_best, tally_of
-from quorumseal.rules.versions import check_quota, check_version, reports_due
+from quorumseal.rules.versions import check_not_held, check_quota, check_version, reports_due
 from quorumseal.value import replace
 
 MAX_OPEN_REQUESTS_PER_KEY: Final = 100
@@ -86,12 +87,16 @@ def _admit_request(request: Request, key: Key, state: LogState, history: History
     require(at < ends, "request.expired", release=release, expired=ends)
     require(notes.deadline <= request.expires, "request.deadline", latest=request.expires)
 
+    check_names([each.name for each in request.artifacts])
+    check_names([each.name for each in notes.evidence])
     require(len(notes.evidence) <= MAX_EVIDENCE_FILES, "request.evidence", limit=MAX_EVIDENCE_FILES)
     seats = count_seats(rule.quorum)
     size = (seats + 1) * len(write_payload(request)) + seats * MAX_STATEMENT_BYTES
     require(size <= MAX_QUORUM_BYTES, "request.too_large", release=release)
 
     check_version(request, state, history, at=at)
+    if request.action.releases:
+        check_not_held(request, state, history, at=at)
     if request.action is Action.BREAK_GLASS:
         check_quota(request.product, state, history, at=at)
         for case, due in reports_due(request.product, state, history):

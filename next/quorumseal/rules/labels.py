@@ -37,8 +37,8 @@ def failures(key_id: str) -> str:
 
 
 def released(product: str, version: str | None = None) -> str:
-    """The commits of releases, break-glass among them."""
-    return f"released {product} {version}" if version else f"released {product}"
+    """The commits of releases, break-glass among them; of a version in any case, as file systems see it."""
+    return f"released {product} {version.lower()}" if version else f"released {product}"
 
 
 def break_glass(product: str) -> str:

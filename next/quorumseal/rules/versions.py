@@ -25,6 +25,9 @@ MAX_HOLDS_PER_SIGNER: Final = 2
 
 def check_version(request: Request, state: LogState, history: History, *, at: datetime) -> None:
     released = labelled_cases(history, labels.released(request.product, request.version))
+    for spelt in (each.request.version for each in released):
+        # Their bundles would be one file.
+        require(spelt == request.version, "request.version_case", release=f"{request.product}@{spelt}")
     if request.action.releases:
         _check_release(request, released, state, history, at)
     else:
@@ -36,12 +39,9 @@ def _check_release(
 ) -> None:
     release, revocations = release_name(request), revocations_of(state, history, request.product)
     require(request.lifts <= {each.commit for each in revocations}, "request.lifts", release=release)
-    applying = (each.revocation for each in applying_to(request, revocations, at=at) if each.revocation)
-    for about in sorted(applying, key=lambda each: each.until is not None):
-        facts = {"release": f"{about.product}@{about.version}", "asked": release}
-        if about.until is None:
-            raise Refusal("release.revoked", **facts)
-        raise Refusal("release.held", until=about.until, **facts)
+    applying = [each.revocation for each in applying_to(request, revocations, at=at) if each.revocation]
+    for about in applying:
+        require(about.until is not None, "release.revoked", release=f"{about.product}@{about.version}")
 
     # A second break-glass would prolong the first.
     require(not released or request.action is Action.RELEASE, "request.already_approved", release=release)
@@ -75,6 +75,13 @@ def _check_revocation(request: Request, released: Sequence[Case], state: LogStat
         earlier = (each.request for each in labelled_cases(history, labels.revocations(request.product)))
         own = sum((each.signer, each.version) == (request.signer, request.version) for each in earlier)
         require(own < MAX_HOLDS_PER_SIGNER, "hold.repeated", release=release, limit=own)
+
+
+def check_not_held(request: Request, state: LogState, history: History, *, at: datetime) -> None:
+    """Refuse a new release of what is held.  One that is open goes on: two people end no request."""
+    for each in applying_to(request, revocations_of(state, history, request.product), at=at):
+        if (about := each.revocation) and about.until:
+            raise Refusal("release.held", release=f"{about.product}@{about.version}", until=about.until)
 
 
 def check_quota(product: str, state: LogState, history: History, *, at: datetime) -> None:

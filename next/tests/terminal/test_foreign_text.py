@@ -13,7 +13,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 from wcwidth import wcwidth
 
-from quorumseal.terminal.foreign_text import as_word, is_invisible, visible
+from quorumseal.characters import is_invisible
+from quorumseal.terminal.foreign_text import as_word, visible
 from quorumseal.terminal.layout import columns
 from tests.stage.table import for_each_row
 

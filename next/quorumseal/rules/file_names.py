@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The names that a request may give its files: the same on every system, whole on screens, and no code.
+
+Format 1 allows more, since no verifier may depend on a version of Unicode.
+"""
+
+import re
+from collections.abc import Sequence
+from itertools import accumulate
+from string import punctuation
+from typing import Final
+from unicodedata import normalize
+
+from quorumseal.characters import is_invisible
+from quorumseal.refusal import Refusal, require
+
+MAX_FILE_NAME_BYTES: Final = 255
+"""Of one folder or file, on the usual file systems."""
+
+_FORBIDDEN: Final = frozenset(punctuation) - frozenset("!()+,-.=@^_~")
+"""Windows forbids some.  By the others, a shell or rpmsign reads a name as code."""
+_WINDOWS_DEVICE: Final = re.compile(r"(?:con|prn|aux|nul|(?:com|lpt)[0-9¹²³]) *(?:\..*)?")
+_HIDES: Final = re.compile(r"\A[ .-]|[ .]\Z|  ")
+"""A hidden file, an option, or a name that Windows or a screen shortens."""
+
+
+def check_names(paths: Sequence[str]) -> None:
+    """Refuse a name that misleads, and two that cannot lie in one folder."""
+    for path in paths:
+        for part in path.split("/"):
+            _check_part(part, path)
+    folded = [normalize("NFC", path.casefold()) for path in paths]
+    taken = {folder for path in folded for folder in accumulate(path.split("/")[:-1], "{}/{}".format)}
+    for path, name in zip(paths, folded, strict=True):
+        require(name not in taken, "request.name_twice", name=path)
+        taken.add(name)
+
+
+def _check_part(part: str, path: str) -> None:
+    for character in part:
+        if character in _FORBIDDEN or is_invisible(character):
+            raise Refusal("request.name_character", name=path, character=character)
+    require(not _HIDES.search(part), "request.name_ends", name=path)
+    is_portable = len(part.encode()) <= MAX_FILE_NAME_BYTES and normalize("NFC", part) == part
+    require(is_portable and not _WINDOWS_DEVICE.fullmatch(part.lower()), "request.name_portable", name=path)
