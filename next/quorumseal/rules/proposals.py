@@ -71,6 +71,11 @@ class Proposal(JsonObject):
     inherited: tuple[Outcome, ...] = ()
     """Only one that starts a new log has any."""
 
+    def check(self) -> None:
+        # Or one message could cost a thousand verifications with one key.
+        for signatures in (self.root_signatures, self.policy_signatures):
+            require(are_distinct(each.keyid for each in signatures), "format.malformed")
+
     @property
     def root(self) -> Root | None:
         return None if self.root_payload is None else read_root(self.root_payload)

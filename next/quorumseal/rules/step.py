@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from datetime import datetime, timedelta
 from typing import Final
 
-from quorumseal.kernel.entries import Entry, EntryType
+from quorumseal.kernel.entries import Entry, EntryType, read_entry
 from quorumseal.kernel.ledger import Adoption
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Decision, Request, Statement
@@ -87,6 +87,7 @@ class Step:
         body = Adoption(signed=signed_policy_of(proposal, state), inherited=proposal.inherited).to_json()
         require(self.at < policy.expires, "proposal.expired", expired=policy.expires)
         entry = Entry(type=EntryType.POLICY, at=self.at, policy=policy.digest, body=body)
+        read_entry(entry.data)  # with all its roots and outcomes, it may be too large for any reader
         if state is None:
             self.state = begin(entry, self.store, pinned=policy.root, at=self.at)
         else:
@@ -154,7 +155,7 @@ class Step:
 
 def _may_overtake(committed: Request, other: Request) -> bool:
     """A plain release bears only on its own version, which spares a busy product most questions."""
-    is_near = committed.action is not Action.RELEASE or committed.version == other.version
+    is_near = committed.action is not Action.RELEASE or committed.version.lower() == other.version.lower()
     return committed.product == other.product and is_near
 
 
