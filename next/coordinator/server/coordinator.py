@@ -48,7 +48,7 @@ class Coordinator:
             on_failure=self._fail,
         )
         self._publisher = Publisher(self.writer, settings.publish_to)
-        self._host = CoordinatorHost(self.writer, settings.folder.settings_file)
+        self.host = CoordinatorHost(self.writer, self._publisher, settings.folder.settings_file)
         self._api = ApiServer(
             self.writer,
             self._publisher.get_published,
@@ -73,7 +73,7 @@ class Coordinator:
         stopping.callback(monitor.close)
         self.monitored = monitor.address
         stop_services = threading.Event()
-        for thread in start_services(COORDINATOR_SERVICES, self._host, stop_services):
+        for thread in start_services(COORDINATOR_SERVICES, self.host, stop_services):
             stopping.callback(thread.join, _SECONDS_FOR_A_SERVICE_TO_END)
         stopping.callback(stop_services.set)
 

@@ -6,23 +6,30 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
+from typing import Final
 
 from coordinator.grpc_api.statements import take_statement
 from coordinator.log.head import Head, load_head
 from coordinator.process.limits import Limits
+from coordinator.publication.publisher import Publisher
 from coordinator.writer.writer import Writer
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.entries import read_entry
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.history import History
+from quorumseal.rules.history import History, Logged
 from quorumseal.rules.state import LogState
+from quorumseal.wire.link import Published
+
+_ENTRIES_AT_ONCE: Final = 100
 
 
 class CoordinatorHost:
-    """A ``Host`` for several services, each in a thread of its own."""
+    """An ``OutletHost`` for several services, each in a thread of its own."""
 
-    def __init__(self, writer: Writer, settings_file: Path) -> None:
-        self.settings_file, self._writer = settings_file, writer
+    def __init__(self, writer: Writer, publisher: Publisher, settings_file: Path) -> None:
+        self.settings_file, self._writer, self._publisher = settings_file, writer, publisher
         self._grown, self._seen = threading.Condition(), threading.local()
         writer.watch(self._wake)
 
@@ -46,6 +53,26 @@ class CoordinatorHost:
         self._writer.run(
             partial(take_statement, envelope, by_digest, Limits().attached_bytes_per_day)
         ).result()
+
+    def entries(self, start: int, *, wait_seconds: float) -> Sequence[Logged]:
+        with self._grown:
+            if not self._grown.wait_for(
+                lambda: self._writer.is_serving and self._size() > start, wait_seconds
+            ):
+                return ()
+        with self._writer.storage.reading() as transaction:
+            found = transaction.read_entries(start, start + _ENTRIES_AT_ONCE, max_bytes=MAX_DOCUMENT_BYTES)
+        return [Logged(position=start + index, entry=read_entry(data)) for index, data in enumerate(found)]
+
+    def published(self, request: str | None) -> Published:
+        return self._publisher.get_published(request)
+
+    def recall(self, add_on: str, name: str) -> bytes | None:
+        with self._writer.storage.reading() as transaction:
+            return transaction.find_paper(f"add-on {add_on}", name)
+
+    def remember(self, add_on: str, name: str, data: bytes | None) -> None:
+        self._writer.run(lambda batch: batch.transaction.put_paper(f"add-on {add_on}", name, data)).result()
 
     def _size(self) -> int:
         head = self._writer.head

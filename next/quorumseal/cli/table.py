@@ -89,7 +89,5 @@ GROUPS: Final = {
 
 # The other seams of add-ons; ``quorumseal.seams`` says what each module must have.
 INSPECTORS: Final[tuple[str, ...]] = ()
-ATTESTERS: Final[tuple[str, ...]] = ()
-OUTLETS: Final[tuple[str, ...]] = ()
 AGENT_SERVICES: Final[tuple[str, ...]] = ()
 COORDINATOR_SERVICES: Final[tuple[str, ...]] = ()

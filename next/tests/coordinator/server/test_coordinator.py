@@ -11,7 +11,6 @@ import pytest
 from coordinator.process.server_certificate import make_self_signed
 from coordinator.server.addresses import port_of
 from coordinator.server.coordinator import Coordinator, running
-from coordinator.server.host import CoordinatorHost
 from coordinator.server.monitor import fetch_health
 from coordinator.server.systemd import notify_systemd
 from quorumseal.cli.refusals import ExplainedError
@@ -86,7 +85,7 @@ def test_a_renewed_certificate_is_shown_once_its_key_is_there_too() -> None:
 def test_an_add_on_submits_a_statement_and_reads_it_in_the_log() -> None:
     office = set_up_founded()
     with running(settings()) as coordinator:
-        host: Host = CoordinatorHost(coordinator.writer, settings().folder.settings_file)
+        host: Host = coordinator.host
         coordinator.writer.clock.record_agreement()
         office.now = coordinator.writer.clock.now()
         asked = office.draft(version="2.0")

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An outlet is a coordinator's service that follows the log: it notifies, timestamps or uploads.
+
+The log is its outbox, so the writer does nothing for it, and an outlet that is stuck stops no other.
+"""
+
+import logging
+import threading
+from collections.abc import Callable, Sequence
+from typing import Final, Protocol
+
+from quorumseal.rules.history import Logged
+from quorumseal.seams.host import Host
+from quorumseal.wire.link import Published
+
+MAX_PAUSE_SECONDS: Final = 60.0
+_WAIT_SECONDS: Final = 1.0
+_BOOKMARK: Final = "bookmark"
+
+
+class OutletHost(Host, Protocol):
+    """What only a coordinator offers."""
+
+    def entries(self, start: int, *, wait_seconds: float) -> Sequence[Logged]:
+        """Return some entries from a position on.  A standby has none, so only one coordinator delivers."""
+
+    def published(self, request: str | None) -> Published: ...
+
+    def recall(self, add_on: str, name: str) -> bytes | None:
+        """Return what an add-on has kept in the database."""
+
+    def remember(self, add_on: str, name: str, data: bytes | None) -> None: ...
+
+
+def follow(host: OutletHost, add_on: str, deliver: Callable[[Logged], None], stop: threading.Event) -> None:
+    """Deliver each entry in turn, again and again until that returns; after a crash, perhaps twice."""
+    pause = _WAIT_SECONDS
+    while not stop.is_set():
+        try:
+            start = int(host.recall(add_on, _BOOKMARK) or 0)
+            for logged in host.entries(start, wait_seconds=_WAIT_SECONDS):
+                deliver(logged)
+                host.remember(add_on, _BOOKMARK, b"%d" % (logged.position + 1))
+                pause = _WAIT_SECONDS
+        except Exception:
+            logging.getLogger(add_on).exception("Something is not delivered yet; it is tried again")
+            stop.wait(pause)
+            pause = min(2 * pause, MAX_PAUSE_SECONDS)
