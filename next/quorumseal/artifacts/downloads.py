@@ -11,7 +11,7 @@ import shutil
 import time
 from collections.abc import Sequence
 from functools import partial
-from ipaddress import IPv6Address, ip_address
+from ipaddress import IPv4Address, IPv6Address, IPv6Network, ip_address
 from typing import Final
 from urllib.parse import quote, unquote, urlsplit
 
@@ -25,6 +25,7 @@ MAX_WAIT_SECONDS: Final = 30
 """For all files together, beyond the time that their bytes and their number earn."""
 MIN_BYTES_PER_SECOND: Final = 256 << 10
 _SECONDS_PER_FILE: Final = 0.5
+_NAT64: Final = IPv6Network("64:ff9b::/96")
 
 
 def is_allowed(url: str, prefixes: Sequence[str]) -> bool:
@@ -46,7 +47,8 @@ def check_address(url: str, address: str | None, *, prefixes: Sequence[str]) -> 
         return
     found = ip_address(address.partition("%")[0])
     if isinstance(found, IPv6Address):
-        found = found.ipv4_mapped or found.sixtofour or found
+        translated = IPv4Address(found.packed[-4:]) if found in _NAT64 else None
+        found = found.ipv4_mapped or found.sixtofour or translated or found
     if not is_https and not found.is_loopback:
         raise NoAnswerError("its address is not https")
     if not is_own and (not found.is_global or found.is_multicast):

@@ -14,6 +14,7 @@ from quorumseal.record.findings import Finding, write_findings
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import FormatError, Refusal
 from quorumseal.rules import labels
+from quorumseal.rules.file_names import check_names
 from quorumseal.rules.notes import DecisionNotes, RequestNotes, check_notes
 from quorumseal.rules.state import case_of
 from quorumseal.rules.versions import check_quota, check_version
@@ -98,6 +99,7 @@ def check_may_approve(agent: Agent, draft: Approval, request: Request) -> None:
     check_draft(agent, draft, about=request)
     try:
         check_notes(request, RequestNotes)
+        check_names([each.name for each in request.artifacts])
         check_version(request, agent.state, agent.history, at=now())
         if request.action is Action.BREAK_GLASS:
             check_quota(request.product, agent.state, agent.history, at=now())

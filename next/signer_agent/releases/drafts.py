@@ -37,6 +37,8 @@ class Wish(Value):
     supersede: bool = False
     waivers: frozenset[str] = frozenset()
     lift: bool = False
+    """Whatever applies to it now."""
+    lifted_before: frozenset[str] = frozenset()
     on_behalf_of: str | None = None
 
 
@@ -65,7 +67,7 @@ def draft_request(agent: Agent, wish: Wish, *, at: datetime) -> Draft:
         artifacts=wish.artifacts,
         expires=expires,
         waivers=wish.waivers,
-        lifts=frozenset(),
+        lifts=wish.lifted_before,
         on_behalf_of=wish.on_behalf_of,
     )
     reason, evidence = attach_text(wish.why), {name: attach(data) for name, data in wish.evidence.items()}

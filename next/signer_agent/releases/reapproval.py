@@ -74,6 +74,7 @@ def start_again(desk: Desk, deadline: Span | None, consent: Consent, folder: str
             artifacts=old.artifacts,
             deadline=deadline,
             why=consent.why,
+            lifted_before=old.lifts,
             download=request_notes(void.request).download,
         )
         row = Row(void=void, request=old)
@@ -191,6 +192,8 @@ def _draw_rows(desk: Desk, rows: Sequence[Row]) -> None:
             if row.request.signer in (old.signer, desk.name)
             else f"{files}; {row.request.signer} asks now"
         )
+        if row.request.lifts and row.review is None:
+            screen.say(Mark.WARNING, "It lifts a revocation or hold.", indent="  ")
         draw_findings(screen, row.review.findings if row.review else ())
         if row.refusal is not None:
             left_out = "Only asked for" if row.draft else "Left out"

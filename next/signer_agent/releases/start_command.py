@@ -12,6 +12,7 @@ from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
 from quorumseal.rules.cases import Case, cases_of
+from quorumseal.rules.file_names import check_names
 from quorumseal.rules.notes import request_notes
 from quorumseal.terminal.screen import progress_meter
 from signer_agent.releases.approval import Consent, read_name
@@ -101,6 +102,7 @@ def request_release(
 
 def _hash_own_files(paths: Sequence[str]) -> Files:
     named = dict(sorted(name_files(paths).items()))
+    check_names([*named])
     hashes = hash_files([*named.values()], progress_meter("Hashing"))
     hashed = (
         HashedFile(

@@ -10,7 +10,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
-from quorumseal.kernel.statements import Approval, MAX_OPEN_TIME, Decision, Rejection, Request, Statement
+from quorumseal.kernel.statements import MAX_OPEN_TIME, Approval, Decision, Rejection, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.document import canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import Fields

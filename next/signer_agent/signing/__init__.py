@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""From a draft to a statement that stands in the log."""
+"""From a draft to a statement that stands in the log: ``statements``, with their ``texts``."""

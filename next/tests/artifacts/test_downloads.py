@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A requester's address leads neither into the signer's network, nor to waiting without end."""
+
+import socket
+import time
+from collections.abc import Iterable, Iterator
+from itertools import chain, repeat
+from pathlib import Path
+
+import pytest
+
+from quorumseal.artifacts import downloads
+from quorumseal.artifacts.downloads import check_address, download_artifacts
+from quorumseal.cli.http_client import Limits, NoAnswerError, fetch_pieces
+from quorumseal.terminal.screen import no_progress
+from tests.stage.documents import GOOD, subject
+from tests.stage.table import for_each_row
+from tests.stage.web import page, serving
+
+OWN = ("https://mirror.acme.example/widget", "http://localhost:8000/", "http://plain.acme.example")
+OK = b"HTTP/1.1 200 OK\r\n\r\n"
+
+
+@for_each_row(
+    "url, address",
+    [
+        ("https://elsewhere.example/a", "93.184.216.34"),
+        ("https://mirror.acme.example/widget/a", "10.0.0.1"),
+        ("http://localhost:8000/a", "::1"),
+    ],
+)
+def test_the_internet_and_the_signers_own_addresses_may_be_called(url: str, address: str) -> None:
+    check_address(url, address, prefixes=OWN)
+
+
+@for_each_row(
+    "url, address",
+    [
+        ("http://elsewhere.example/a", None),
+        ("http://plain.acme.example/a", "10.0.0.1"),
+        *(
+            ("https://elsewhere.example/a", each)
+            for each in (
+                *("127.0.0.1", "10.0.0.1", "169.254.169.254", "100.100.100.200", "224.0.0.1", "fe80::1%eth0"),
+                *("::ffff:10.0.0.1", "2002:a00:1::", "64:ff9b::a00:1", "fd00::1"),
+            )
+        ),
+        *(
+            (f"https://mirror.acme.example/widget{each}", "10.0.0.1")
+            for each in ("-secrets/a", "/../admin", "/%2e%2e/admin", "/%252e%252e/admin")
+        ),
+        ("http://plain.acme.example@localhost/a", "127.0.0.1"),
+    ],
+)
+def test_no_other_address_is(url: str, address: str | None) -> None:
+    with pytest.raises(NoAnswerError):
+        check_address(url, address, prefixes=OWN)
+
+
+def test_a_redirect_out_of_the_allowed_folder_is_not_followed(tmp_path: Path) -> None:
+    asked = []
+
+    def answer(request: str) -> Iterable[bytes]:
+        asked.append(request.split()[1])
+        return page(GOOD) if "first" in request else page(b"", 302, "Location: /admin")
+
+    with serving(answer) as host:
+        address = f"http://{host}/dist"
+        with pytest.raises(NoAnswerError):
+            download_artifacts(
+                address, [subject("first #?"), subject()], str(tmp_path), [address], no_progress
+            )
+    assert asked == ["/dist/first%20%23%3F", "/dist/widget.tar.gz"]
+
+
+def test_a_name_that_changes_its_address_after_the_check_gets_no_request(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def check(_url: str, address: str | None) -> None:
+        if address == "127.0.0.1":
+            raise NoAnswerError("inside")
+
+    def answer(request: str) -> list[bytes]:
+        asked.append(request)
+        return []
+
+    asked: list[str] = []
+    resolve, addresses = socket.getaddrinfo, ["93.184.216.34", "127.0.0.1"]
+    with serving(answer) as host:
+        monkeypatch.setattr(
+            socket, "getaddrinfo", lambda _, *more, **named: resolve(addresses.pop(0), *more, **named)
+        )
+        url = f"http://{host.replace('127.0.0.1', 'evil.example')}/"
+        with pytest.raises(NoAnswerError, match="inside"):
+            list(fetch_pieces(url, Limits(max_bytes=10, seconds=10, check=check)))
+    assert not any(asked)
+
+
+def slowly(piece: bytes, count: int) -> Iterator[bytes]:
+    for _ in range(count):
+        time.sleep(0.02)
+        yield piece
+
+
+@for_each_row(
+    "pieces, why",
+    [(chain([OK], slowly(b"x", 10_000)), "in time"), (chain([OK], repeat(bytes(9999))), "more than")],
+)
+def test_a_download_is_bounded_in_time_and_size(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, pieces: Iterable[bytes], why: str
+) -> None:
+    monkeypatch.setattr(downloads, "MAX_WAIT_SECONDS", 0.1 if why == "in time" else 30)
+    monkeypatch.setattr(downloads, "MAX_DOWNLOAD_BYTES", 1 << 20)
+    (tmp_path / why).mkdir()
+    with serving(lambda _: pieces) as host, pytest.raises(NoAnswerError, match=why):
+        download_artifacts(
+            f"http://{host}", [subject()], str(tmp_path / why), [f"http://{host}"], no_progress
+        )
+
+
+@pytest.mark.slow
+def test_a_download_that_is_fast_enough_may_take_longer() -> None:
+    with serving(lambda _: chain([OK], slowly(b"x" * 100, 60))) as host:
+        pieces = fetch_pieces(f"http://{host}", Limits(max_bytes=6000, seconds=1, min_bytes_per_second=10))
+        assert sum(len(each.data) for each in pieces) == 6000

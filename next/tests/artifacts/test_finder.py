@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which of a signer's files are hashed for a request."""
+
+from pathlib import Path
+
+import pytest
+
+from quorumseal.artifacts.finder import find_artifacts
+from quorumseal.artifacts.manifests import check_is_no_manifest, is_manifest
+from quorumseal.refusal import Refusal
+from quorumseal.terminal.screen import no_progress
+from tests.stage.documents import START, request, subject
+from tests.stage.office import POLICY
+from tests.stage.table import for_each_row
+
+ASKED = request("rita", POLICY, START, artifacts=(subject("linux/tool", b"1"), subject("\u00fc.txt", b"2")))
+FILES = {
+    "dist/linux/tool": b"1",
+    "dist/u\u0308.txt": b"2",
+    "dist/stranger": b"3",
+    "old/linux/tool": b"0",
+    "all/linux/tool": b"0",
+    "all/widget@1.0/linux/tool": b"1",
+    "renamed": b"2",
+    "swapped/tool": b"2",
+}
+
+
+@pytest.fixture(autouse=True)
+def _files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    for name, content in FILES.items():
+        Path(name).parent.mkdir(parents=True, exist_ok=True)
+        Path(name).write_bytes(content)
+
+
+@for_each_row(
+    "named, usual, found",
+    [
+        ("dist", "", [("linux/tool", True), ("\u00fc.txt", True)]),
+        ("", "old dist", [("linux/tool", False), ("\u00fc.txt", True)]),
+        ("dist/linux/tool", "old", [("linux/tool", True)]),
+        ("all", "", [("linux/tool", True)]),
+        ("renamed", "", [("\u00fc.txt", True)]),
+        ("swapped/tool", "", [("linux/tool", False)]),
+        ("dist/linux/tool old/linux/tool", "", [("linux/tool", True), ("linux/tool", False)]),
+    ],
+)
+def test_a_file_is_what_it_is_called_and_named_ones_come_first(
+    named: str, usual: str, found: list[tuple[str, bool]]
+) -> None:
+    hashed = find_artifacts(ASKED, named.split(), usual.split(), no_progress)
+    assert [(each.artifact.name, each.matches) for each in hashed] == found
+
+
+@for_each_row("named, code", [("dist/stranger", "artifact.other"), ("nowhere", "usage.file")])
+def test_a_named_file_that_is_none_of_them_is_refused(named: str, code: str) -> None:
+    with pytest.raises(Refusal) as refused:
+        find_artifacts(ASKED, [named], ["dist"], no_progress)
+    assert refused.value.code == code
+
+
+@for_each_row(
+    "data, is_one",
+    [
+        (b' {"LAYERS": [{"Digest": "x"}], "layers": []} trailing \xff', True),
+        (b'{"config": {"digest": "x"}}', True),
+        (b'{"a":' * 100_000, True),
+        (b'{"config": {"port": 80}}', False),
+        (b"{no json", False),
+    ],
+)
+def test_a_manifest_is_whatever_go_could_read_as_one(data: bytes, is_one: bool) -> None:
+    assert is_manifest(data) is is_one
+
+
+def test_a_file_that_changed_since_it_was_hashed_is_not_judged_by_its_new_bytes() -> None:
+    with pytest.raises(Refusal, match="changed"):
+        check_is_no_manifest("renamed", subject(content=b"1").digest.sha256, "tool")

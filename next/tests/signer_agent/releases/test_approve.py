@@ -1,0 +1,249 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A signer signs what their own machine hashed and showed, and nothing else."""
+
+from pathlib import Path
+
+import pytest
+
+from quorumseal.kernel.statements import Approval
+from quorumseal.record.findings import read_findings
+from quorumseal.rules.notes import Evidence, RequestNotes, decision_notes
+from quorumseal.value import plain, replace
+from signer_agent.signing.statements import attach
+from tests.stage.documents import ARTIFACT, DAY, GOOD, names, need, rule, subject
+from tests.stage.office import ASKERS, QUORUM
+from tests.stage.people import People
+from tests.stage.web import page, serving
+
+START, APPROVE = f"start widget@1.0 {ARTIFACT} --yes", "approve widget@1.0"
+CHECKED = (
+    rule("release", (need("engineering"), need("security", 1, "scan")), ASKERS, waivable=names("scan")),
+)
+
+
+def approval_of(people: People) -> Approval:
+    decision = people.cases()[-1].ceremony.decisions[-1].decision
+    assert isinstance(decision, Approval)
+    return decision
+
+
+def test_an_ordinary_release_needs_only_yes_and_the_last_approver_publishes_it(people: People) -> None:
+    people.run("rita", START)
+    assert "waits for carol or dan" in people.run("alice", APPROVE, "yes").text
+    assert "widget 1.0 is published" in people.run("carol", f"{APPROVE} --yes").text
+    assert "already approved" in people.refused("carol", f"{APPROVE} --yes", ends=0).text
+    assert people.refused("bob", f"{APPROVE} --yes").code == "request.already_approved"
+
+
+def test_an_approver_who_is_no_witness_says_what_the_release_waits_for(people: People) -> None:
+    people.run("rita", START)
+    people.run("alice", f"{APPROVE} --yes")
+    assert "waits for a witness" in people.run("dan", f"{APPROVE} --yes").text
+
+
+def test_an_approval_signs_the_findings_that_were_shown(people: People) -> None:
+    people.run("rita", f"{START} --evidence {ARTIFACT}")
+    answer = people.run("alice", f"{APPROVE} --yes --json")
+    signed = read_findings(
+        people.link.attachments[decision_notes(approval_of(people)).findings or ""].content
+    )
+    assert [each.code for each in signed] == ["evidence", "same-bytes"]
+    assert answer.json["findings"] == plain(signed)
+    assert all(each.says in answer.err for each in signed)
+
+
+@pytest.mark.parametrize(("typed", "ends"), [(["y"], 3), ([""], 3), ([], 2)])
+def test_anything_but_yes_signs_nothing(people: People, typed: list[str], ends: int) -> None:
+    people.run("rita", START)
+    people.refused("alice", APPROVE, *typed, ends=ends)
+
+
+def test_other_bytes_are_never_approved_and_lead_to_a_rejection(people: People) -> None:
+    people.run("rita", START)
+    people.build(b"evil")
+    answer = people.refused("carol", f"{APPROVE} --yes --despite other-bytes,files-missing --why Trust")
+    assert answer.code == "artifact.other"
+    assert (
+        "You vetoed"
+        in people.run("carol", answer.err.split("quorumseal ")[-1].replace("TEXT", "No"), "yes").text
+    )
+
+
+def test_files_that_are_not_at_hand_must_be_named_as_missing_even_at_a_terminal(people: People) -> None:
+    people.run("rita", START)
+    (people.folder / ARTIFACT).unlink()
+    answer = people.refused("alice", f"{APPROVE} --yes")
+    assert answer.code == people.refused("alice", APPROVE).code == "review.warnings"
+    assert "despite 1 warning" in people.paste("alice", answer).text
+    people.build(GOOD)
+    assert "--despite colleague-warned" in people.refused("carol", f"{APPROVE} --yes").text
+
+
+def test_an_alarm_needs_a_reason_which_colleagues_read(people: People) -> None:
+    people.run("rita", f"{START} --why Urgent")
+    people.link.attachments.clear()
+    answer = people.refused("alice", f"{APPROVE} --yes --despite reason-missing")
+    assert answer.err.endswith("--why TEXT\n")
+    people.refused("alice", APPROVE, "yes", "")
+    people.run("alice", APPROVE, "yes", "rita told me")
+    assert "rita told me" in people.run("carol", "review widget@1.0").out
+
+
+def test_a_request_that_takes_the_place_of_the_one_on_the_screen_is_not_signed(people: People) -> None:
+    first = people.office.ask()
+
+    def swap() -> str:
+        people.office.reject(first, "rita")
+        people.office.ask(artifacts=(subject(content=b"evil"),))
+        return "yes"
+
+    assert people.run("alice", APPROVE, swap, ends=3).code == "ceremony.cancelled"
+    assert people.signers() == []
+
+
+def test_yes_after_a_review_signs_no_request_that_came_since(people: People) -> None:
+    first = people.office.ask()
+    people.run("alice", "review widget@1.0")
+    people.office.reject(first, "rita")
+    people.office.ask(action="break-glass")
+    answer = people.refused("alice", f"{APPROVE} --yes")
+    assert answer.code == "review.other"
+    people.paste("alice", answer)
+    assert "approved the break-glass" in people.run("alice", f"{APPROVE} --yes").text
+
+
+def test_several_open_requests_are_told_apart_and_never_guessed(people: People) -> None:
+    first, second = people.office.ask(), people.office.ask("bob", artifacts=(subject(content=b"evil"),))
+    answer = people.refused("alice", f"{APPROVE} --yes", ends=2)
+    assert all(f"--request {each.digest[7:19]}" in answer.text for each in (first, second))
+    assert first.digest[7:19] in people.paste("alice", people.run("alice", "list")).out.splitlines()[-1]
+    people.paste("alice", people.refused("alice", f"{APPROVE} --request {first.digest[7:19]} --yes"))
+    assert [len(each.ceremony.decisions) for each in people.cases()] == [1, 0]
+
+
+def test_who_names_files_does_not_approve_a_revocation(people: People) -> None:
+    people.office.release()
+    people.office.ask(action="revoke")
+    people.refused("alice", f"{APPROVE} {ARTIFACT} --yes", ends=2)
+
+
+@pytest.mark.parametrize(
+    ("changes", "code"),
+    [
+        ({"artifacts": (subject(content=b"evil"),)}, "request.other_bytes"),
+        ({"version": "2.0", "lifts": frozenset({"sha256:" + "1" * 64})}, "request.lifts"),
+        ({"action": "revoke", "artifacts": (subject(content=b"2.0"),)}, "request.foreign_bytes"),
+        ({"version": "2.0", "artifacts": (subject(".ssh/id_ed25519"),)}, "request.name_ends"),
+        ({"version": "2.0", "notes": {"deadline": "never", "reason": "hidden"}}, "format.malformed"),
+    ],
+)
+def test_a_request_that_only_a_lying_coordinator_logs_is_refused(
+    people: People, changes: dict[str, str], code: str
+) -> None:
+    people.office.release()
+    asked = people.force(**changes)
+    assert people.refused("alice", f"approve widget@{asked.version}", ends=3).code == code
+
+
+def test_an_image_is_not_approved_as_a_file(people: People) -> None:
+    people.build(manifest := b'{"layers": [{"digest": "sha256:00"}]}')
+    assert people.refused("rita", START).code == "artifact.image_manifest"
+    people.office.ask(artifacts=(subject(content=manifest),))
+    assert people.refused("alice", f"{APPROVE} --yes").code == "artifact.image_manifest"
+
+
+@pytest.mark.policy(rules=CHECKED)
+def test_a_check_is_stated_only_by_who_says_so(people: People) -> None:
+    people.run("rita", START)
+    answer = people.refused("carol", f"{APPROVE} --yes")
+    assert "stating that you checked scan" in people.paste("carol", answer).text
+    assert (approval_of(people).roles, approval_of(people).checks) == (names("security"), names("scan"))
+
+
+@pytest.mark.policy(rules=CHECKED)
+def test_a_waived_check_is_a_warning_and_is_not_stated(people: People) -> None:
+    people.run("rita", f"{START} --waive scan")
+    people.paste("carol", people.refused("carol", f"{APPROVE} --yes"))
+    assert approval_of(people).checks == set()
+
+
+@pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "scan"), QUORUM[1]), ASKERS),))
+def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
+    people: People, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "scanner.py").write_text(
+        "import json, sys\n"
+        "path = json.load(sys.stdin)['artifacts'][0]['path']\n"
+        "found = {'code': 'seen', 'mark': 'fact', 'says': open(path).read(), 'quotes': [path]}\n"
+        "print(json.dumps({'findings': [found], 'checks': ['scan']}))"
+    )
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    monkeypatch.setattr("signer_agent.releases.review.INSPECTORS", ("scanner",))
+    people.office.ask(artifacts=(subject(), subject("other", b"other")))
+    assert people.refused("alice", f"{APPROVE} --yes --despite files-missing").code == "review.checks"
+    people.build(b"other", "other")
+    seen = people.run("alice", f"{APPROVE} --yes --json").json["findings"][-1]
+    assert (seen["says"], approval_of(people).checks) == (GOOD.decode(), names("scan"))
+    assert Path(seen["quotes"][0]).parent.name.startswith("quorumseal-")
+    assert not Path(seen["quotes"][0]).parent.exists()
+
+
+def test_a_download_needs_consent_and_only_the_settings_lead_inside_the_network(people: People) -> None:
+    asked: list[str] = []
+
+    def serve(request: str) -> list[bytes]:
+        asked.append(request.split()[1])
+        return page(GOOD)
+
+    with serving(serve) as host:
+        people.run("rita", f"{START} --download http://{host}/dist")
+        (people.folder / ARTIFACT).unlink()
+        assert "--download gets them" in people.refused("alice", f"{APPROVE} --yes").text
+        assert "download failed" in people.refused("alice", APPROVE, "y").text
+        home = people.laptops.home("alice")
+        home.write_settings(replace(home.read_settings(), fetch=(f"http://{host}/dist",)))
+        assert "you have no copy of your own" in people.run("alice", f"{APPROVE} --yes").text
+    assert asked == [f"/dist/{ARTIFACT}"]
+
+
+def test_evidence_is_saved_under_harmless_names_in_a_new_folder(people: People) -> None:
+    hook = attach(b"hook")
+    evidence, people.link.attachments[hook.digest] = (
+        Evidence(name=".git/hooks/post-merge", attachment=hook.digest),
+        hook,
+    )
+    people.force(notes=RequestNotes(deadline=people.office.now + DAY, evidence=(evidence,)).to_json())
+    people.run("alice", "review widget@1.0 --evidence-to saved")
+    assert {each.name: each.read_bytes() for each in (people.folder / "saved").iterdir()} == {
+        "1-.git_hooks_post-merge": b"hook"
+    }
+    people.run("alice", "review widget@1.0 --evidence-to saved", ends=2)
+
+
+def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: People) -> None:
+    people.run("rita", START)
+    assert "You have no veto" in people.run("alice", "reject widget@1.0 --why Flaky --yes").text
+    people.refused("alice", "reject widget@1.0 --why Flaky --yes", ends=0)
+    assert people.refused("alice", f"{APPROVE} --yes").code == "decision.final"
+    assert "--despite rejected" in people.refused("bob", f"{APPROVE} --yes").text
+
+
+def test_a_break_glass_waits_out_its_window_in_which_one_no_ends_it(people: People) -> None:
+    people.run("alice", f"break-glass widget@1.0 {ARTIFACT} --why Down --yes")
+    assert "unless somebody vetoes" in people.run("carol", f"{APPROVE} --yes").text
+    people.run("bob", "reject widget@1.0 --why 'It is not down' --yes")
+    people.run("alice", "wait widget@1.0", ends=3)
+
+
+def test_an_air_gapped_approval_counts_once_anybody_has_sent_it(people: People) -> None:
+    people.run("rita", f"{START} --why Urgent")
+    people.run("rita", "fetch --log log.parcel")
+    line = f"{APPROVE} --yes --from log.parcel --out signed.parcel"
+    answer = people.refused("alice", line, ends=0)
+    assert "already approved" in people.refused("alice", line, ends=0).text
+    assert people.signers() == []
+    people.paste("rita", answer)
+    assert people.signers() == ["alice"]
+    people.run("dan", "reject widget@1.0 --why No --yes --from log.parcel --out late.parcel")
+    people.run("carol", f"{APPROVE} --yes")
+    assert "did not arrive" in people.run("rita", "submit late.parcel", ends=3).text

@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a review finds in the log: little, and nothing about an ordinary release."""
+
+import pytest
+
+from quorumseal.rules.notes import Evidence, RequestNotes
+from signer_agent.releases.findings import find_odd_names, find_odd_version
+from signer_agent.signing.statements import attach
+from tests.stage.documents import ARTIFACT, DAY, HOUR, rule, subject
+from tests.stage.office import ASKERS, POLICY, QUORUM
+from tests.stage.people import People
+from tests.stage.table import for_each_row
+
+
+def found(people: People, version: str = "1.0") -> str:
+    findings = people.run("bob", f"review widget@{version} --json").json["findings"]
+    return " ".join(f"{each['mark']}:{each['code']}" for each in findings if each["code"] != "same-bytes")
+
+
+@for_each_row(
+    "version, last, codes",
+    [
+        ("1.0", "", ""),
+        ("1.10", "1.9", ""),
+        ("1.0", "1.0.0-rc1", ""),
+        ("nightly", "2.0", ""),
+        ("1.9", "1.10", "lower-version"),
+        ("v1.4.1", "2.0 1.4", "lower-version"),
+        ("1.O", "0.9 1.0", "look-alike-version"),
+        ("v2.1", "2.1", "look-alike-version"),
+    ],
+)
+def test_a_version_is_odd_if_it_goes_back_or_looks_like_another(version: str, last: str, codes: str) -> None:
+    assert [each.code for each in find_odd_version(version, last.split())] == codes.split()
+
+
+@for_each_row(
+    "names, odd",
+    [
+        (["tool", "linux/tool", "größe.txt"], []),
+        (["Tool", "tool", "other"], ["Tool", "tool"]),
+        (["tool", "tool."], ["tool", "tool."]),
+        (["t\u043eol"], ["t\u043eol"]),
+        (["a\u202efdp.exe"], ["a\u202efdp.exe"]),
+    ],
+)
+def test_a_name_is_odd_if_a_person_or_a_disk_could_take_it_for_another(
+    names: list[str], odd: list[str]
+) -> None:
+    assert [name for each in find_odd_names(names) for name in each.quotes] == odd
+
+
+def test_a_rejection_of_the_version_is_a_warning_and_a_cancellation_is_none(people: People) -> None:
+    people.office.reject(people.office.ask(artifacts=(subject(content=b"first"),)), "rita")
+    asked = people.office.ask()
+    assert found(people) == "fact:earlier-request"
+    people.office.reject(asked, "carol")
+    people.office.ask()
+    assert found(people) == "warning:rejected-before fact:earlier-request"
+
+
+def test_an_approval_without_its_findings_is_an_alarm(people: People) -> None:
+    people.run("rita", f"start widget@1.0 {ARTIFACT} --yes")
+    people.run("alice", "approve widget@1.0 --yes")
+    people.link.attachments.clear()
+    assert found(people) == "alarm:findings-missing"
+
+
+def test_evidence_that_is_withheld_or_hidden_behind_another_of_its_name_is_missing(people: People) -> None:
+    passed, failed = attach(b"passed"), attach(b"failed")
+    evidence = tuple(Evidence(name="tests.xml", attachment=each.digest) for each in (failed, passed))
+    people.link.attachments |= {each.digest: each for each in (passed, failed)}
+    people.force(notes=RequestNotes(deadline=people.office.now + DAY, evidence=evidence).to_json())
+    assert found(people) == "warning:evidence-missing"
+
+
+@pytest.mark.policy(rules=(*POLICY.rules[:3], rule("hold", QUORUM, ASKERS, lasts=HOUR)))
+def test_bytes_that_were_stopped_do_not_come_back_unsaid_under_another_version(people: People) -> None:
+    people.office.release()
+    people.office.release(action="hold")
+    people.office.wait(2 * HOUR)
+    people.office.ask(version="1.1", artifacts=(subject(),))
+    people.office.release("2.0")
+    people.office.release("2.0", "revoke")
+    people.force(version="2.1", artifacts=(subject(), subject("other", b"2.0")), lifts={"sha256:" + "1" * 64})
+    assert found(people, "1.1") == "warning:held-before warning:lower-version"
+    assert (
+        found(people, "2.1") == "alarm:lift-unknown alarm:stopped warning:held-before warning:files-missing"
+    )

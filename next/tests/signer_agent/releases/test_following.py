@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``list``, ``show``, ``wait`` and ``fetch`` believe the replica, and no coordinator against it."""
+
+from typing import Any
+
+import pytest
+
+from quorumseal.value import replace
+from signer_agent.replica.replica import Replica
+from tests.stage.agents import branch_of
+from tests.stage.documents import ARTIFACT, GOOD
+from tests.stage.people import People
+
+
+def listed(people: People, who: str, options: str = "") -> list[str]:
+    return [each["version"] for each in people.run(who, f"list {options} --json").json["releases"]]
+
+
+def test_what_waits_for_you_comes_first_however_old_it_is(people: People) -> None:
+    people.office.ask()
+    people.office.approve(people.office.ask(version="2.0"), "alice")
+    people.office.release("3.0")
+    people.office.release("4.0")
+    assert listed(people, "bob") == ["1.0", "2.0", "4.0", "3.0"]
+    assert listed(people, "carol", "--limit 2") == ["1.0", "2.0"]
+    assert listed(people, "bob", "gadget") == []
+    people.run("bob", "list gizmo", ends=2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("line", ["list --limit 3", "approve widget@1.0 --yes"])
+def test_a_longer_log_is_not_read_more(people: People, monkeypatch: pytest.MonkeyPatch, line: str) -> None:
+    counts, find, offices = list[int](), Replica.find, (people.office, branch_of(people.office))
+
+    def counting(replica: Replica, label: str, **limits: int | None) -> object:
+        found = find(replica, label, **limits)
+        counts[-1] += len(found)
+        return found
+
+    for office, who, releases in zip(offices, ("alice", "bob"), (11, 22), strict=True):
+        people.link.office = office
+        for minor in range(releases):
+            office.release(f"0.{minor}")
+        office.ask()
+        people.run(who, "list")
+        counts.append(0)
+        with monkeypatch.context() as patch:
+            patch.setattr(Replica, "find", counting)
+            people.run(who, line)
+    assert counts[0] == counts[1] > 0
+
+
+def test_without_the_coordinator_they_say_so_and_only_wait_cannot_tell(people: People) -> None:
+    people.office.release()
+    assert people.run("bob", "show widget@1.0 --json").json["current"]
+    people.link.is_down = True
+    for line in ("list", "show widget@1.0", "review widget@1.0", "fetch --log log.parcel"):
+        assert "knows the log only up to" in people.run("bob", line).err
+    assert not people.run("bob", "list --json").json["current"]
+    people.run("bob", "wait widget@1.0 --timeout 0", ends=7)
+    people.run("bob", "fetch widget@1.0", ends=7)
+
+
+def test_wait_ends_as_the_release_stands_and_is_a_witness(people: People) -> None:
+    people.office.approve(people.office.ask())
+    people.office.ask(version="2.0")
+    people.office.reject(people.office.ask(version="3.0"), "carol")
+    people.run("rita", "wait widget@1.0 --timeout 0", ends=5)
+    people.run("bob", "wait widget@1.0")
+    people.run("bob", "wait widget@2.0 --timeout 0.1", ends=5)
+    people.run("bob", "wait widget@3.0", ends=3)
+    assert people.run("bob", "wait widget@4.0", ends=3).code == "release.unknown"
+
+
+@pytest.mark.parametrize(("action", "waits"), [("release", 0), ("break-glass", 6)])
+@pytest.mark.parametrize("to", ["", "--to 'new folder'"])
+def test_fetch_ends_with_a_command_that_verifies(people: People, action: str, waits: int, to: str) -> None:
+    people.office.release(action=action)
+    people.run("bob", "wait widget@1.0", ends=waits)
+    assert "is widget 1.0" in people.paste("bob", people.run("bob", f"fetch widget@1.0 {to}")).text
+
+
+def test_fetch_says_why_there_is_no_bundle(people: People) -> None:
+    people.office.release()
+    people.office.release(action="revoke")
+    people.office.ask(version="2.0")
+    people.run("bob", "fetch widget@2.0", ends=5)
+    people.paste("bob", people.run("bob", "fetch widget@1.0", ends=4))
+    assert {each.name for each in people.folder.iterdir()} == {ARTIFACT, "status.json"}
+
+
+@pytest.mark.parametrize(
+    ("lie", "ends"),
+    [
+        ("older status", 7),
+        ("hidden revocation", 7),
+        ("status of a fork", 3),
+        ("other bundle", 3),
+        ("garbage", 3),
+    ],
+)
+def test_nothing_is_written_that_the_replica_contradicts(people: People, lie: str, ends: int) -> None:
+    office = people.office
+    office.release()
+    older, other = office.status_file(), office.bundle(office.release("2.0"))
+    fork, before_revocation = branch_of(office), office.status_file()
+    fork.release("3.0")
+    if lie == "hidden revocation":
+        office.release("2.0", "revoke", witness="")
+    changes: dict[str, dict[str, Any]] = {
+        "older status": {"status": older},
+        "hidden revocation": {"status": before_revocation},
+        "status of a fork": {"status": fork.status_file()},
+        "other bundle": {"bundle": other},
+        "garbage": {"status": GOOD},
+    }
+    people.link.change_published = lambda honest: replace(honest, **changes[lie])
+    people.run("rita", "fetch widget@1.0", ends=ends)
+    assert [each.name for each in people.folder.iterdir()] == [ARTIFACT]

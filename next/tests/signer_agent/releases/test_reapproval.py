@@ -1,0 +1,94 @@
+# SPDX-License-Identifier: Apache-2.0
+"""After a theft, one command asks again and one approves; what has a warning needs a look of its own."""
+
+import pytest
+
+from quorumseal.kernel.policy import RevokedKey
+from quorumseal.value import replace
+from tests.stage.documents import ARTIFACT, GOOD, rule
+from tests.stage.keys import key
+from tests.stage.office import ASKERS, QUORUM, Office
+from tests.stage.people import People
+
+pytestmark = pytest.mark.slow
+
+
+def revoke_dan(office: Office, good_until: str) -> None:
+    stolen = RevokedKey(id=key("dan").id, good_until=good_until)
+    others = tuple(each for each in office.state.policy.signers if each.name != "dan")
+    agents = tuple(each for each in office.state.terms.agents if each.name != "dan")
+    office.change(
+        signers=others, revoked_keys=(stolen,), notes=replace(office.state.terms, agents=agents).to_json()
+    )
+
+
+@pytest.fixture
+def robbed(people: People) -> People:
+    """dan's key approved 1.0 before the theft, and 2.0, 3.0 and the revoked 5.0 after it; 4.0 did without."""
+    office = people.office
+    office.release(by="alice dan")
+    head = office.state.ledger.head
+    for version, by in (("2.0", "dan"), ("3.0", "dan"), ("4.0", "carol"), ("5.0", "dan")):
+        office.release(version, by=f"alice {by}")
+        people.build(version.encode(), f"archive/widget@{version}/{ARTIFACT}")
+    office.release("5.0", "revoke")
+    revoke_dan(office, head)
+    (people.folder / ARTIFACT).unlink()
+    return people
+
+
+def open_versions(people: People) -> list[str]:
+    return [each.request.version for each in people.office.state.open.values()]
+
+
+def test_each_void_release_is_asked_for_once_and_approved_after_one_screen(robbed: People) -> None:
+    robbed.run("rita", "start --again", "yes")
+    robbed.refused("bob", "start --again", ends=0)
+    assert open_versions(robbed) == ["2.0", "3.0"]
+    robbed.refused("rita", "approve --again archive", ends=0)
+    robbed.run("bob", "approve --again archive", "yes")
+    robbed.refused("bob", "approve --again archive", ends=0)
+    records = robbed.run("carol", "approve --again archive --yes --json").json["releases"]
+    assert [each["verdict"]["state"] for each in records] == ["published", "published"]
+    robbed.refused("rita", "start --again", ends=0)
+
+
+def test_other_bytes_and_missing_files_are_left_out_and_stop_no_other(robbed: People) -> None:
+    robbed.run("rita", "start --again --yes")
+    answer = robbed.refused("bob", "approve --again --yes --json")
+    assert answer.json["left_out"] == {"widget@2.0": "review.warnings", "widget@3.0": "review.warnings"}
+    robbed.build(GOOD, f"archive/widget@2.0/{ARTIFACT}")
+    answer = robbed.run("bob", "approve --again archive --despite other-bytes --yes --json", ends=3)
+    assert answer.json["left_out"] == {"widget@2.0": "artifact.other"}
+    assert (robbed.signers("2.0"), robbed.signers("3.0")) == ([], ["bob"])
+
+
+def test_neither_a_new_release_nor_one_that_comes_meanwhile_is_among_them(robbed: People) -> None:
+    robbed.office.ask(version="2.0")
+    robbed.office.ask(version="6.0")
+    robbed.build(b"6.0", f"archive/widget@6.0/{ARTIFACT}")
+    robbed.run("bob", "approve --again archive", lambda: (robbed.office.ask(version="3.0"), "yes")[1])
+    assert [robbed.signers(each) for each in ("2.0", "3.0", "6.0")] == [["bob"], [], []]
+
+
+@pytest.mark.policy(
+    rules=tuple(rule(each, QUORUM, ASKERS, requester_counts=True) for each in ("release", "revoke"))
+)
+def test_a_requester_who_counts_approves_those_whose_files_are_at_hand(robbed: People) -> None:
+    robbed.build(b"2.0", f"widget@2.0/{ARTIFACT}")
+    robbed.run("bob", "start --again --yes")
+    assert (robbed.signers("2.0"), robbed.signers("3.0")) == (["bob"], [])
+    robbed.run("bob", "approve --again archive --yes")
+    assert (robbed.signers("2.0"), robbed.signers("3.0")) == (["bob"], ["bob"])
+
+
+def test_what_a_release_lifted_is_lifted_again_and_needs_a_look_of_its_own(people: People) -> None:
+    office = people.office
+    office.release()
+    lifts = frozenset({office.case(office.release(action="revoke")).chain[-1].entry.digest})
+    head = office.state.ledger.head
+    office.release(by="alice dan", lifts=lifts)
+    revoke_dan(office, head)
+    assert "It lifts a revocation" in people.run("rita", "start --again --yes").text
+    assert people.cases()[-1].request.lifts == lifts
+    assert "It has warnings: lift" in people.refused("bob", "approve --again --yes").text

@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a requester types becomes one request, however often they type it."""
+
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.refusal import Refusal
+from quorumseal.rules.calendar import Calendar, read_span
+from quorumseal.rules.cases import Ending
+from quorumseal.rules.notes import Reminder, Report
+from quorumseal.rules.statements import read_statement
+from quorumseal.rules.terms import Terms
+from signer_agent.releases.deadlines import plan_times
+from tests.stage.documents import ARTIFACT, DAY, GOOD, rule, subject
+from tests.stage.office import ASKERS, QUORUM
+from tests.stage.people import People
+from tests.stage.table import for_each_row
+
+START = f"start widget@1.0 {ARTIFACT}"
+COUNTS = pytest.mark.policy(rules=(rule("release", QUORUM, ASKERS, requester_counts=True),))
+
+
+@COUNTS
+def test_a_requester_who_counts_asks_and_approves_by_one_yes(people: People) -> None:
+    assert "Ask, and approve it for engineering?" in people.run("alice", START, "yes").out
+    people.run("alice", f"start widget@2.0 {ARTIFACT} --only-ask --yes")
+    assert (people.signers(), people.signers("2.0")) == (["alice"], [])
+
+
+@COUNTS
+@pytest.mark.parametrize("lost", ["Request", "Approval"])
+def test_run_again_after_an_interruption_it_doubles_nothing(people: People, lost: str) -> None:
+    def lose(envelope: Envelope) -> None:
+        if type(read_statement(envelope.payload)).__name__ == lost:
+            raise Refusal("coordinator.unreachable", address="acme.example:7443", cause="closed")
+        people.link.take_now(envelope)
+
+    line, people.link.take = f"{START} --why Now --evidence {ARTIFACT} --deadline 2d --yes", lose
+    people.run("alice", line, ends=7)
+    people.link.take = people.link.take_now
+    people.run("alice", line)
+    people.refused("alice", line, ends=0)
+    assert (len(people.cases()), people.signers()) == (1, ["alice"])
+
+
+@COUNTS
+def test_an_air_gapped_requester_who_runs_it_twice_sends_each_statement_once(people: People) -> None:
+    people.run("bob", "fetch --log log.parcel")
+    for _ in range(2):
+        people.run("alice", f"{START} --yes --from log.parcel --out signed.parcel")
+    people.run("bob", "submit signed.parcel")
+    assert (len(people.cases()), people.signers()) == (1, ["alice"])
+
+
+@pytest.mark.parametrize(
+    "new", ["--why Other", f"--evidence {ARTIFACT}", "--deadline 30d", "--download https://x"]
+)
+def test_the_same_files_with_something_new_need_supersede(people: People, new: str) -> None:
+    people.run("rita", f"{START} --yes")
+    assert people.refused("rita", f"{START} {new} --yes").code == "request.open_exists"
+    for _ in range(2):
+        people.run("rita", f"{START} {new} --supersede --yes")
+    assert [each.ending for each in people.cases()] == [Ending.SUPERSEDED, None]
+
+
+@for_each_row(
+    "who, line, ends, code",
+    [
+        ("rita", f"start gizmo@1.0 {ARTIFACT}", 3, "request.no_rule"),
+        ("rita", f"{START} --waive scan", 3, "request.waiver"),
+        ("rita", f"{START} --deadline 200d", 3, "request.deadline"),
+        ("ci", START, 3, "request.invalid"),
+        ("rita", "revoke widget@1.0 --why Bad", 3, "release.unknown"),
+        ("rita", f"{START} --lift", 2, "usage.arguments"),
+        ("rita", "start widget@1.0", 2, "usage.arguments"),
+        ("rita", "start", 2, "usage.arguments"),
+        ("rita", f"start widget {ARTIFACT}", 2, "usage.arguments"),
+        ("rita", f"{START} --why TEXT", 2, "usage.arguments"),
+        ("rita", f"{START} --why 'a\x1b[2Jb'", 2, "usage.arguments"),
+        ("rita", f"{START} --download https://me:secret@acme.example", 2, "usage.arguments"),
+        ("rita", f"{START} dist/{ARTIFACT}", 2, "usage.file"),
+        ("rita", f"{START} --evidence link", 2, "usage.file"),
+        ("rita", f"{START} --evidence large", 2, "usage.file"),
+    ],
+)
+def test_what_cannot_be_asked_is_refused_before_the_question(
+    people: People, who: str, line: str, ends: int, code: str
+) -> None:
+    if not (people.folder / "link").exists():
+        people.build(GOOD, f"dist/{ARTIFACT}")
+        people.build(bytes(16 << 20), "large")
+        (people.folder / "link").symlink_to(people.laptops.home("rita").folder / "signing.key")
+    assert people.refused(who, line, ends=ends).code == code
+
+
+def test_a_folder_names_its_files_by_their_paths_and_a_machine_names_a_person(people: People) -> None:
+    people.build(b"1", "dist/linux/tool")
+    people.build(b"2", "dist/macos/tool")
+    people.run("ci", "start widget@1.0 dist --for rita --yes")
+    assert people.cases()[0].request.artifacts == (subject("linux/tool", b"1"), subject("macos/tool", b"2"))
+    assert "says that it asks for rita" in people.run("alice", "approve widget@1.0 dist --yes").text
+    assert people.refused("bob", "cancel widget@1.0 --yes").code == "request.not_yours"
+    people.run("rita", "cancel widget@1.0 --yes")
+    assert people.cases()[0].ending is Ending.CANCELLED
+
+
+def test_without_files_it_asks_for_the_approved_bytes_and_never_for_a_strangers(people: People) -> None:
+    people.office.ask("bob", version="2.0")
+    people.refused("rita", "start widget@2.0 --yes", ends=2)
+    people.office.release(action="break-glass")
+    people.run("rita", "start widget@1.0 --yes")
+    assert people.cases()[-1].request.artifacts == (subject(),)
+    assert "ratification" in people.run("alice", "approve widget@1.0 --yes").text
+
+
+@pytest.mark.parametrize("verb", ["revoke", "hold"])
+def test_what_stops_a_release_leaves_out_files_that_good_releases_share(people: People, verb: str) -> None:
+    licence = subject("LICENSE", b"free")
+    people.office.release(artifacts=(subject(), licence))
+    people.office.release("2.0", artifacts=(subject(content=b"2.0"), licence))
+    (people.folder / ARTIFACT).unlink()
+    line = f"{verb} widget@1.0 --why Bad --yes"
+    assert "--despite shared-files" in people.refused("alice", f"{line} --all-files").text
+    assert "stays good as part of widget 2.0" in people.run("alice", line).text
+    people.run("carol", "approve widget@1.0 --yes")
+    people.run("rita", "wait widget@1.0", ends=4)
+    people.run("rita", "wait widget@2.0", ends=0)
+
+
+def test_a_lift_names_the_revocation_and_each_approver_is_told_what_it_frees(people: People) -> None:
+    people.office.release()
+    people.office.release(action="revoke")
+    assert people.refused("rita", f"start widget@1.1 {ARTIFACT} --yes", ends=4).code == "release.revoked"
+    people.run("rita", f"start widget@1.1 {ARTIFACT} --lift --yes")
+    answer = people.refused("alice", "approve widget@1.1 --yes")
+    assert "lifts the revocation of widget 1.0, for the very bytes that were stopped" in answer.text
+
+
+def test_an_extension_counts_from_the_deadline_and_a_reminder_is_not_recommended_twice(
+    people: People,
+) -> None:
+    people.office.ask()
+    deadline = people.cases()[0].deadline
+    answer = people.paste("rita", people.run("rita", "show widget@1.0"))
+    assert len(people.cases()[0].declarations(Reminder)) == 1
+    assert answer.out.endswith("quorumseal wait widget@1.0\n")
+    people.run("rita", "extend widget@1.0 --deadline 2d", "yes")
+    assert people.cases()[0].deadline == deadline + 2 * DAY
+    assert people.refused("bob", "extend widget@1.0 --deadline 1d").code == "extension.not_allowed"
+
+
+def test_a_report_is_about_the_break_glass_even_while_its_ratification_is_open(people: People) -> None:
+    people.office.release(action="break-glass")
+    people.office.ask()
+    for _ in range(2):
+        people.run("bob", "report widget@1.0 --why 'A certificate had expired.' --yes")
+    assert [len(each.declarations(Report)) for each in people.cases()] == [1, 0]
+
+
+FRIDAY = datetime(2027, 1, 8, 12, tzinfo=UTC)
+
+
+@for_each_row(
+    "span, action, deadline, expires",
+    [
+        (None, "release", timedelta(days=5, hours=6), timedelta(days=26, hours=6)),
+        ("1h", "release", timedelta(hours=1), timedelta(days=21, hours=1)),
+        ("10d", "release", 10 * DAY, 40 * DAY),
+        ("60d", "release", 60 * DAY, 90 * DAY),
+        (None, "hold", 3 * DAY, 3 * DAY),
+    ],
+)
+def test_the_expiry_leaves_room_for_extensions_and_a_witness(
+    span: str | None, action: str, deadline: timedelta, expires: timedelta
+) -> None:
+    terms = Terms(calendar=Calendar(zone="Europe/Berlin", ends="19:00"))
+    planned = plan_times(read_span(span) if span else None, rule(action, QUORUM, ASKERS), terms, at=FRIDAY)
+    assert planned == (FRIDAY + deadline, FRIDAY + expires)
