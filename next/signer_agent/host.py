@@ -51,6 +51,11 @@ class HostingAgent:
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
         self._agent.send(envelope, attachments)
 
+    def entries(self, position: int) -> Iterator[bytes]:
+        replica = self._agent.replica
+        for log in replica.logs():
+            yield from replica.entries(log, max(position - log.first, 0), log.size)
+
     def copy(self) -> Iterator[Item]:
         return self._agent.copy()
 

@@ -38,7 +38,7 @@ class Attached:
     def findings(self, decision: Decision) -> tuple[Finding, ...]:
         """Return what a signer was shown."""
         if decision.digest not in self._findings:
-            self._findings[decision.digest] = self._read_findings(decision)
+            self._findings[decision.digest] = self._findings_of(decision)
         return self._findings[decision.digest]
 
     def despite(self, decision: Decision) -> tuple[str, ...]:
@@ -46,10 +46,13 @@ class Attached:
         found = self.findings(decision) if isinstance(decision, Approval) else ()
         return tuple(dict.fromkeys(each.code for each in found if each.is_warning))
 
-    def _read_findings(self, decision: Decision) -> tuple[Finding, ...]:
+    def _findings_of(self, decision: Decision) -> tuple[Finding, ...]:
         digest = decision_notes(decision).findings
         if digest is None and not isinstance(decision, Approval):
             return ()  # a no needs no look at the files
+        return self.read_findings(digest)
+
+    def read_findings(self, digest: str | None) -> tuple[Finding, ...]:
         try:
             return tuple(map(as_others_read_it, read_findings(self._find_content(digest or "") or b"")))
         except Refusal:

@@ -43,6 +43,9 @@ class AgentHost(Host, Protocol):
     def pinned(self) -> str:
         """The root that its owner has confirmed."""
 
+    def entries(self, position: int) -> Iterator[bytes]:
+        """Yield the entries from a position on, as of the last ``log``."""
+
     def copy(self) -> Iterator[Item]:
         """Yield all that the replica has, without asking the coordinator for new entries."""
 

@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal audit check``."""
+
+import sys
+from argparse import ArgumentParser, Namespace
+from datetime import UTC, datetime
+from typing import Final
+
+from quorumseal.cli.refusals import Exit
+from quorumseal.record.marks import Mark
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal_addons.audit.audit import Audit
+from quorumseal_addons.audit.comparison import judge_forks
+from quorumseal_addons.audit.pack import find_defects, read_manifest
+from quorumseal_addons.audit.screens import draw_defects, draw_limits, draw_reach, draw_summary
+from quorumseal_addons.audit.source import (
+    Source,
+    add_against_option,
+    add_source_options,
+    compare_with,
+    open_audit,
+)
+from quorumseal_addons.audit.summary import find_gaps, summarise, summary_json
+
+ABOUT: Final = """\
+Was any rule bent?  Replays the whole log, with every signature, and lists what
+the coordinator broke and what people lawfully bent.  Of a pack, it also makes
+every file again, and compares.
+
+Exit code 0: nothing to explain; 3: something is; 7: the answer is incomplete."""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_source_options(parser, as_option=False)
+    add_against_option(parser)
+
+
+def run(arguments: Namespace) -> int:
+    source = Source.of(arguments)
+    with open_audit(source, arguments) as audit:
+        defects = _check_pack(audit, source.copy) if source.copy and source.is_pack else None
+        compare_with(audit, arguments.against)
+        summary = summarise(audit)
+        code = Exit.CANNOT_TELL if find_gaps(audit) else Exit.DONE
+        code = Exit.REFUSED if defects or summary.count else code
+        if arguments.json:
+            print_json({"done": code is Exit.DONE, "pack_defects": defects, **summary_json(summary, audit)})
+            return code
+        screen = Screen(sys.stdout)
+        if defects:
+            draw_defects(screen, defects)
+        draw_summary(screen, summary, audit, source)
+        draw_reach(screen, audit, at=datetime.now(UTC))
+    if defects == []:
+        screen.say(Mark.PROVED, "Every file of the pack follows from its log")
+    draw_limits(screen)
+    screen.line()
+    if audit.forks:
+        against = "".join(f" --against {as_word(each)}" for each in arguments.against)
+        screen.command("Keep the proof of the fork:", source.command(f"export fork-pack{against}"))
+    else:
+        screen.command("See all releases:", source.command("ask releases"))
+    return code
+
+
+def _check_pack(audit: Audit, folder: str) -> list[str]:
+    """A pack is judged by its own period, whatever else is asked of its log."""
+    own = Audit(audit.replay, read_manifest(folder).period)
+    judge_forks(own, audit.replay.forks, "this copy")
+    return find_defects(own, folder)

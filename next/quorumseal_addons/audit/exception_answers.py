@@ -1,0 +1,260 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What people lawfully bent, and what the coordinator broke.  Each row wants an explanation."""
+
+from collections.abc import Iterator
+from datetime import datetime
+
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Approval, Rejection
+from quorumseal.record.attached import MISSING_FINDINGS, Attached
+from quorumseal.record.findings import Finding
+from quorumseal.record.marks import Mark
+from quorumseal.rules import labels
+from quorumseal.rules.cases import Case, Ending, cases_of
+from quorumseal.rules.notes import Extension, Report, decision_notes, request_notes
+from quorumseal.rules.standing import Condition, standing_of
+from quorumseal.rules.terms import terms_of
+from quorumseal.terminal.times import time_text
+from quorumseal.terminal.words import count_text, names_text
+from quorumseal_addons.audit.audit import Audit
+from quorumseal_addons.audit.replay import Sign
+from quorumseal_addons.audit.rows import Cell, Row
+from quorumseal_addons.audit.scratch import Content, Mention
+from quorumseal_addons.audit.words import find_request, request_text
+
+
+def list_breaches(audit: Audit) -> Iterator[Row]:
+    for each in audit.breaches:
+        yield Row(
+            at=each.at, mark=Mark.ALARM, says=each.says, cells={"code": each.code, "position": each.position}
+        )
+
+
+def list_missing(audit: Audit) -> Iterator[Row]:
+    """Texts can be erased on purpose.  But without findings, nobody knows what an approver was warned of."""
+    for each in audit.store.mentions():
+        if not audit.period.has(each.at) or each.content is Content.EVIDENCE:
+            continue
+        if each.content is Content.FINDINGS:
+            mark, is_missing, verb = Mark.ALARM, MISSING_FINDINGS in _findings_of(each, audit), "found in"
+        else:
+            mark, is_missing, verb = Mark.WARNING, not audit.attachments([each.digest or ""]), "wrote about"
+        if is_missing:
+            request = find_request(each.request, audit.store)
+            about = request_text(request) if request else "a block"
+            yield Row(
+                at=each.at,
+                mark=Mark.UNKNOWN if audit.may_lack(each.digest) else mark,
+                says=f"What {each.signer} {verb} {about} is missing, or cannot be read",
+                cells={
+                    "about": about,
+                    "signer": each.signer,
+                    "content": str(each.content),
+                    "digest": each.digest,
+                },
+            )
+
+
+def _findings_of(mention: Mention, audit: Audit) -> tuple[Finding, ...]:
+    return Attached(audit.attachments([mention.digest or ""])).read_findings(mention.digest)
+
+
+def list_break_glass(audit: Audit) -> Iterator[Row]:
+    for case in audit.cases(Sign.BREAK_GLASS):
+        if not audit.period.has(_date_of(case)):
+            continue
+        reports = [each for each in case.declared if isinstance(each.declaration, Report)]
+        ratified_at, reported_at = _find_ratification(case, audit), reports[0].at if reports else None
+        if case.is_committed:
+            ratification, report = (
+                _word_ratification(case, ratified_at, audit),
+                _word_report(case, reported_at, audit),
+            )
+            mark = min(ratification[0], report[0], key=lambda each: each.rank)
+            duties = f"{ratification[1]}; {report[1]}"
+            says = f"{_approvers_text(case)} released {case.release} by break-glass: {duties}"
+        else:
+            ended = "is open" if case.ending is None else f"ended as {case.ending}"
+            by = f" ({names_text(_rejecters(case))})" if case.ending is Ending.REJECTED else ""
+            mark, says = Mark.WARNING, f"{_requester(case)}'s break-glass of {case.release} {ended}{by}"
+        yield _row(
+            case,
+            audit,
+            says,
+            mark,
+            ending=str(case.ending or "open"),
+            ratified_at=ratified_at,
+            reported_at=reported_at,
+            report=audit.text(case.declarations(Report)[0].text) if reports else None,
+        )
+
+
+def _find_ratification(case: Case, audit: Audit) -> datetime | None:
+    """Nothing links the two but their version and their files."""
+    request, after = case.request, case.chain[-1].position
+    for other in cases_of(audit.store, request.product, request.version) if case.is_committed else ():
+        is_full = other.is_committed and other.request.action is Action.RELEASE
+        if (
+            is_full
+            and other.chain[-1].position > after
+            and {*other.request.artifacts} == {*request.artifacts}
+        ):
+            return other.ended_at
+    return None
+
+
+def _word_ratification(case: Case, ratified_at: datetime | None, audit: Audit) -> tuple[Mark, str]:
+    until = case.ceremony.until or audit.at
+    if ratified_at is not None:
+        return Mark.WARNING, "ratified" if ratified_at < until else "ratified only after it had lapsed"
+    if standing_of(case, audit.state, audit.store, at=audit.at).condition is Condition.REVOKED:
+        return Mark.WARNING, "revoked since"
+    return (Mark.WARNING, "not ratified yet") if audit.at < until else (Mark.ALARM, "never ratified")
+
+
+def _word_report(case: Case, reported_at: datetime | None, audit: Audit) -> tuple[Mark, str]:
+    """By the terms of its own time: a later policy does not make a late report timely."""
+    due = _date_of(case) + terms_of(case.ceremony.policy).report_within
+    if reported_at is not None:
+        return Mark.WARNING, "reported" if reported_at < due else "reported late"
+    return (Mark.WARNING, "not reported yet") if audit.at < due else (Mark.ALARM, "its report is overdue")
+
+
+def list_waivers(audit: Audit) -> Iterator[Row]:
+    for case in audit.committed(audit.cases(Sign.WAIVER)):
+        checks = tuple(sorted(case.request.waivers))
+        says = f"{_approvers_text(case)} approved {request_text(case.request)} without {names_text(checks)}"
+        yield _row(case, audit, says, checks=checks)
+
+
+def list_lifts(audit: Audit) -> Iterator[Row]:
+    for case in audit.committed(audit.cases(Sign.LIFT)):
+        stops = audit.store.find(labels.revocations(case.request.product))
+        requests = {each.entry.digest: find_request(each.entry.ceremony, audit.store) for each in stops}
+        named = (requests.get(each) for each in sorted(case.request.lifts))
+        lifted = tuple(request_text(each) if each else "something that this log lacks" for each in named)
+        says = f"{_approvers_text(case)} approved {case.release}, and lifted {names_text(lifted)}"
+        yield _row(case, audit, says, lifted=lifted)
+
+
+def list_warnings(audit: Audit) -> Iterator[Row]:
+    """Approvals come before their commit, so those before the period count too."""
+    committed = {
+        each.entry.ceremony for each in audit.store.scan(labels.COMMITS) if audit.period.has(each.entry.at)
+    }
+    named = (
+        each
+        for each in audit.store.mentions()
+        if each.content is Content.FINDINGS and each.request in committed
+    )
+    warned = (each.request or "" for each in named if any(map(_warns, _findings_of(each, audit))))
+    for case in audit.load(warned):
+        attached = audit.attached(case)
+        approvals = [each.decision for each in case.ceremony.decisions if isinstance(each.decision, Approval)]
+        seen = [
+            (each, finding) for each in approvals for finding in attached.findings(each) if _warns(finding)
+        ]
+        if not seen:
+            continue  # only somebody who rejected it was warned
+        who, codes = sorted({each.signer for each, _ in seen}), sorted({finding.code for _, finding in seen})
+        reasons = ((each.signer, attached.text(decision_notes(each).reason)) for each in approvals)
+        excuses = tuple(f"{name}: {text}" for name, text in reasons if text)
+        what = f"{count_text(len(codes), 'warning')}: {names_text(codes, limit=4)}"
+        yield _row(
+            case,
+            audit,
+            f"{names_text(who)} approved {request_text(case.request)} despite {what}",
+            Mark.ALARM if any(finding.mark is Mark.ALARM for _, finding in seen) else Mark.WARNING,
+            "\n".join(excuses) or None,
+            warned=tuple(who),
+            despite=tuple(codes),
+            reasons=excuses,
+        )
+
+
+def _warns(finding: Finding) -> bool:
+    return finding.is_warning and finding != MISSING_FINDINGS  # ``list_missing`` tells those
+
+
+def list_retries(audit: Audit) -> Iterator[Row]:
+    """A rejection ends one request, and nothing keeps the requester from asking other people next."""
+    refused = (
+        each for each in audit.cases(Sign.REJECTION) if each.request.action.releases and _rejecters(each)
+    )
+    for product, version in dict.fromkeys((each.request.product, each.request.version) for each in refused):
+        objectors: set[str] = set()
+        for case in cases_of(audit.store, product, version):
+            if not case.request.action.releases:
+                continue
+            objectors |= set(_rejecters(case))
+            if objectors and case.is_committed:
+                if audit.period.has(_date_of(case)):
+                    who = tuple(sorted(objectors))
+                    what = f"{request_text(case.request)}, which {names_text(who)} had rejected"
+                    says = f"{_approvers_text(case)} approved {what}"
+                    yield _row(case, audit, says, rejected_by=who)
+                objectors = set()
+
+
+def list_extensions(audit: Audit) -> Iterator[Row]:
+    for case in audit.cases(Sign.EXTENSION):
+        for each in case.declared:
+            if isinstance(said := each.declaration, Extension) and audit.period.has(each.at):
+                yield Row(
+                    at=each.at,
+                    mark=Mark.WARNING,
+                    says=f"{said.signer} extended {request_text(case.request)} to {time_text(said.deadline)}",
+                    cells={"release": case.release, "signer": said.signer, "deadline": said.deadline},
+                )
+
+
+def list_revocations(audit: Audit) -> Iterator[Row]:
+    for case in audit.committed(audit.cases(labels.revocations())):
+        until = case.ceremony.until
+        what = f"revoked {case.release}" if until is None else f"held {case.release} until {time_text(until)}"
+        yield _row(case, audit, f"{_approvers_text(case)} {what}", until=until)
+
+
+def _row(
+    case: Case, audit: Audit, says: str, mark: Mark = Mark.WARNING, wrote: str | None = None, /, **cells: Cell
+) -> Row:
+    why = audit.text(request_notes(case.request).reason)
+    return Row(
+        at=_date_of(case),
+        mark=mark,
+        says=says,
+        wrote=wrote or (why and f"{case.request.signer}: {why}"),
+        cells={
+            "release": case.release,
+            "action": str(case.request.action),
+            "requester": _requester(case),
+            "approvers": _approvers(case),
+            "why": why,
+            **cells,
+        },
+    )
+
+
+def _date_of(case: Case) -> datetime:
+    return case.ended_at or case.chain[0].entry.at
+
+
+def _requester(case: Case) -> str:
+    return case.request.on_behalf_of or case.request.signer
+
+
+def _approvers(case: Case) -> tuple[str, ...]:
+    decisions = (each.decision for each in case.ceremony.decisions)
+    return tuple(sorted({each.signer for each in decisions if isinstance(each, Approval)}))
+
+
+def _approvers_text(case: Case) -> str:
+    return names_text(_approvers(case))
+
+
+def _rejecters(case: Case) -> list[str]:
+    """A requester who cancels objects to nothing."""
+    decisions = (each.decision for each in case.ceremony.decisions)
+    return sorted(
+        {each.signer for each in decisions if isinstance(each, Rejection)} - case.request.requesters
+    )

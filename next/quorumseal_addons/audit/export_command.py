@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal audit export``."""
+
+import os
+import sys
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from datetime import UTC, datetime
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.record.marks import Mark
+from quorumseal.seams.host import open_host
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.words import count_text
+from quorumseal_addons.audit.audit import Audit
+from quorumseal_addons.audit.comparison import judge_forks
+from quorumseal_addons.audit.pack import FORKS, Draw, add_size_option, write_pack
+from quorumseal_addons.audit.period import Period
+from quorumseal_addons.audit.screens import draw_reach, verdict_of
+from quorumseal_addons.audit.source import (
+    Source,
+    add_against_option,
+    add_source_options,
+    compare_with,
+    open_audit,
+)
+from quorumseal_addons.audit.stream import follow_log, write_entries
+from quorumseal_addons.audit.summary import Summary, summary_json
+
+ABOUT: Final = """\
+Writes an audit pack into a new folder: the whole log and, for the period, what
+people wrote and found, bundles, records, tables and a summary.  Whoever has a
+trust file can check it offline.  It may name open holes, so share it with care.
+
+With --entries or --follow it writes the log's entries as lines of JSON instead."""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    what = parser.add_argument_group("a pack")
+    what.add_argument("folder", nargs="?", metavar="FOLDER", help="where to write it")
+    what.add_argument("--sample", metavar="SEED", help="add a sample, drawn by this seed")
+    lines = parser.add_argument_group("lines of JSON")
+    lines.add_argument("--entries", action="store_true", help="write what there is")
+    lines.add_argument("--follow", action="store_true", help="and then each new entry, until interrupted")
+    lines.add_argument("--position", type=_read_position, default=0, metavar="N", help="begin at this one")
+    add_size_option(parser)
+    add_against_option(parser)
+    add_source_options(parser, as_option=True)
+
+
+def _read_position(text: str) -> int:
+    if not (text.isascii() and text.isdigit() and len(text) < 16):
+        raise ArgumentTypeError("write a number, such as 0")
+    return int(text)
+
+
+def run(arguments: Namespace) -> int:
+    source, wants_lines = Source.of(arguments), arguments.entries or arguments.follow
+    if wants_lines == (arguments.folder is not None):
+        reason = "audit export writes either a pack or lines of JSON"
+        raise ExplainedError("usage.arguments", reason, "Name a new folder, or add --entries or --follow.")
+    if wants_lines:
+        return _stream(source, arguments)
+    folder: str = arguments.folder
+    if os.path.lexists(folder):
+        raise ExplainedError("usage.file", f"{as_word(folder)} exists already", "Name a new folder.")
+    seed = arguments.sample
+    if seed is not None and not seed.isprintable():
+        raise ExplainedError("usage.arguments", "A seed is one line of text", "Write it plainly.")
+    with open_audit(source, arguments) as audit:
+        compare_with(audit, arguments.against)
+        # Whoever checks a pack has only the pack, so it says nothing that rests on other files, or on today.
+        packed = Audit(audit.replay, audit.period, audit.fetch)
+        judge_forks(packed, audit.forks.values(), "this copy")
+        summary = _write(packed, None if seed is None else Draw(seed=seed, size=arguments.size), folder)
+        packed.doubts += audit.doubts
+        packed.doubts += [
+            f"Not in the pack: {each.says}" for each in audit.breaches if each not in packed.breaches
+        ]
+        if arguments.json:
+            print_json({"done": True, "folder": folder, **summary_json(summary, packed)})
+        else:
+            _draw(Screen(sys.stdout), summary, packed, folder, source)
+    return Exit.DONE
+
+
+def _stream(source: Source, arguments: Namespace) -> int:
+    if source.period.since or source.period.until or (arguments.follow and source.copy):
+        reason = "Entries go by position and not by time, and a file cannot be followed"
+        raise ExplainedError("usage.arguments", reason, "Use --position; or --entries with a file.")
+    position: int = arguments.position
+    if arguments.follow:
+        with open_host(arguments) as host:
+            follow_log(host, position)
+    elif source.copy is None:
+        with open_host(arguments) as host, host.log() as (_, history):
+            write_entries(host.entries(position), position, history)
+    else:
+        with open_audit(source, arguments) as audit:
+            write_entries(audit.store.entries(position, audit.state.size), position, audit.store)
+    return Exit.DONE
+
+
+def _write(audit: Audit, sample: Draw | None, folder: str) -> Summary:
+    """The pack appears whole or not at all, and only its owner can read it."""
+    try:
+        with TemporaryDirectory(prefix=".quorumseal-", dir=Path(folder).absolute().parent) as drafts:
+            (draft := Path(drafts, "pack")).mkdir(mode=0o700)
+            summary = write_pack(audit, sample, draft)
+            draft.rename(folder)
+    except OSError as error:
+        reason = f"{as_word(folder)} cannot be written: {error.strerror}"
+        raise ExplainedError("usage.file", reason, "Check that you may write there, and have room.") from None
+    return summary
+
+
+def _draw(screen: Screen, summary: Summary, audit: Audit, folder: str, source: Source) -> None:
+    screen.say(
+        Mark.FACT, f"Wrote {as_word(folder)}: {count_text(summary.releases, 'release')} {audit.period.text}"
+    )
+    screen.say(*verdict_of(summary, audit))
+    if audit.forks:
+        screen.say(
+            Mark.ALARM, f"{as_word(str(Path(folder, FORKS)))} proves a fork to anybody with a copy of the log"
+        )
+    draw_reach(screen, audit, at=datetime.now(UTC))
+    screen.line()
+    own = Source(copy=folder, trust=source.trust, home=source.home, period=Period())
+    screen.command("Check it; others add their own --trust:", own.command("check"))

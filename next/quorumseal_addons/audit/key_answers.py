@@ -1,0 +1,177 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whose key was lost or stolen, what rested on it, and what a person or a key has signed."""
+
+from collections import defaultdict
+from collections.abc import Iterator, Set
+from datetime import datetime
+from itertools import takewhile
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.governance.words import fingerprint
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.tally import count
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.record.marks import Mark
+from quorumseal.record.record import State
+from quorumseal.rules import labels
+from quorumseal.rules.blocks import all_blocks
+from quorumseal.rules.cases import Case, load_case
+from quorumseal.rules.standing import Condition, standing_of
+from quorumseal.rules.statements import read_statement
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.times import day_text
+from quorumseal.terminal.words import count_text, names_text
+from quorumseal.value import Value, replace
+from quorumseal_addons.audit.audit import Audit
+from quorumseal_addons.audit.replay import signed_by
+from quorumseal_addons.audit.rows import Row
+from quorumseal_addons.audit.words import request_of, request_text, statement_noun
+
+
+class Loss(Value):
+    """What became of a key.  The keys of one laptop share it, and so are told as one."""
+
+    owner: str
+    asked_at: datetime | None = None
+    blockers: frozenset[str] = frozenset()
+    reason: str | None = None
+    """The digest of the first that was given."""
+    blocked_at: datetime | None = None
+    revoked_at: datetime | None = None
+    good_until: str | None = None
+
+
+def list_lost_keys(audit: Audit) -> Iterator[Row]:
+    together: dict[tuple[str, datetime | None], dict[str, Loss]] = defaultdict(dict)
+    for key, loss in _find_losses(audit).items():
+        together[loss.owner, loss.asked_at or loss.revoked_at][key] = loss
+    for losses in together.values():
+        # An agent's key may only have been dropped, so the key that fared worst speaks for all.
+        loss = max(losses.values(), key=lambda each: (bool(each.revoked_at), bool(each.blocked_at)))
+        times = [each for each in (loss.asked_at, loss.blocked_at, loss.revoked_at) if each]
+        if within := [each for each in times if audit.period.has(each)]:
+            yield _describe(loss, losses.keys(), within[0], audit)
+
+
+def _find_losses(audit: Audit) -> dict[str, Loss]:
+    losses: dict[str, Loss] = {}
+    for logged, block in all_blocks(audit.store):
+        for key in sorted(block.keys):
+            first = Loss(
+                owner=block.owner, asked_at=logged.entry.at, blocked_at=audit.replay.blocked_at.get(key)
+            )
+            loss = losses.get(key, first)
+            losses[key] = replace(
+                loss, blockers=loss.blockers | {block.signer}, reason=loss.reason or block.reason
+            )
+    for adopted in audit.policies():
+        for revoked in adopted.policy.revoked_keys:
+            owner = audit.owners[revoked.id][0] if revoked.id in audit.owners else "somebody unknown"
+            loss = losses.get(revoked.id, Loss(owner=owner))
+            revoked_at = loss.revoked_at or adopted.entry.at
+            losses[revoked.id] = replace(loss, revoked_at=revoked_at, good_until=revoked.good_until)
+    return losses
+
+
+def _describe(loss: Loss, keys: Set[str], at: datetime, audit: Audit) -> Row:
+    steps = []
+    if loss.blockers:
+        who = names_text(sorted(loss.blockers))
+        steps.append(
+            f"{who} blocked it" if loss.blocked_at else f"{who} asked to block it, which was not enough"
+        )
+    if loss.revoked_at:
+        steps.append(f"the root revoked it on {day_text(loss.revoked_at)}")
+    elif loss.blocked_at:
+        steps.append("it is not revoked, so consumers count all that it signed")
+    rested = {case.release: case.request for case in _find_resting(loss, keys, audit)}
+    states = {name: audit.record(each.product, each.version).verdict for name, each in rested.items()}
+    void = tuple(name for name, verdict in states.items() if verdict.condition is Condition.REVOKED_KEY)
+    again = tuple(name for name, verdict in states.items() if verdict.state is State.PUBLISHED)
+    lists = {
+        f"{count_text(len(rested), 'release')} rested on it": tuple(rested),
+        "Approved again": again,
+        "Neither approved again nor revoked": void,
+    }
+    why = audit.text(loss.reason)
+    return Row(
+        at=at,
+        mark=Mark.ALARM if void or (loss.blocked_at and not loss.revoked_at) else Mark.WARNING,
+        says=f"{loss.owner}'s key was reported lost or stolen: {'; '.join(steps)}",
+        details=tuple(f"{what}: {names_text(names)}" for what, names in lists.items() if names),
+        wrote=why,
+        cells={
+            "owner": loss.owner,
+            "keys": tuple(sorted(keys)),
+            "blockers": tuple(sorted(loss.blockers)),
+            "blocked_at": loss.blocked_at,
+            "revoked_at": loss.revoked_at,
+            "rested_on_it": tuple(rested),
+            "approved_again": again,
+            "still_void": void,
+            "why": why,
+        },
+    )
+
+
+def _find_resting(loss: Loss, keys: Set[str], audit: Audit) -> Iterator[Case]:
+    """Yield the releases between theft and revocation that are not approved without these keys."""
+    if loss.good_until is None or (revoked_at := loss.revoked_at) is None:
+        return
+    start = max((each.position + 1 for each in audit.store.find(labels.head(loss.good_until))), default=0)
+    commits = takewhile(lambda each: each.entry.at <= revoked_at, audit.store.scan(labels.COMMITS, start))
+    for case in audit.load(each.entry.ceremony or "" for each in commits):
+        ceremony = case.ceremony
+        if case.request.action.releases:
+            standing = standing_of(case, audit.state, audit.store, at=audit.at)
+            witnesses = (each.key for each in ceremony.policy.log.witnesses if each.name in case.witnessed)
+            used = {
+                each.id
+                for each in (ceremony.request_key, *(each.key for each in ceremony.decisions), *witnesses)
+            }
+            falls = not count(ceremony, ceremony.policy, standing.void_keys).is_approved
+            if used & keys & standing.void_keys and (falls or standing.condition is Condition.REVOKED_KEY):
+                yield case
+
+
+def list_signed(audit: Audit, who: str) -> Iterator[Row]:
+    """Yield what a signer has signed with any key that they ever had, or what one key has."""
+    keys = {key.id for name, key in audit.owners.values() if who in (name, key.id, fingerprint(key))}
+    if not keys:
+        reason = f"No policy has ever listed a key as {as_word(who)}"
+        raise ExplainedError("usage.arguments", reason, "Give a signer's name, or a key's fingerprint.")
+    rows = [row for key in sorted(keys) for row in _list_statements(key, audit)]
+    for logged in audit.policies():
+        signing = (each for each in logged.root.signers_of(logged.signed.policy) if each.key.id in keys)
+        for signer, key in signing if audit.period.has(logged.entry.at) else ():
+            cells = {"signer": signer.name, "what": "policy", "release": None, "needed": None, "key": key.id}
+            rows.append(Row(at=logged.entry.at, says=f"{signer.name} signed a policy", cells=cells))
+    return iter(sorted(rows, key=lambda row: row.at))
+
+
+def _list_statements(key: str, audit: Audit) -> Iterator[Row]:
+    for logged in audit.store.scan(signed_by(key)):
+        if not audit.period.has(logged.entry.at):
+            continue
+        said = read_statement(read_body(logged.entry, Envelope).payload)
+        case = load_case(audit.store, request) if (request := request_of(said)) else None
+        says, is_needed, is_void = f"{said.signer}'s {statement_noun(said)}", False, False
+        if case is not None:
+            says += f": {request_text(case.request)}"
+        if case is not None and case.is_committed and logged in case.chain:
+            is_needed = not count(case.ceremony, case.ceremony.policy, {key}).is_approved
+            is_void = key in standing_of(case, audit.state, audit.store, at=audit.at).void_keys
+            says += ", which needs it" if is_needed else ", which stands without it"
+            says += "; the key was stolen by then" if is_void else ""
+        yield Row(
+            at=logged.entry.at,
+            mark=Mark.WARNING if is_void else Mark.FACT,
+            says=says,
+            cells={
+                "signer": said.signer,
+                "what": statement_noun(said),
+                "release": case.release if case else None,
+                "needed": is_needed,
+                "key": key,
+            },
+        )

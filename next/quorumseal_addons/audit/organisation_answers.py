@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""People, policies and logs over time."""
+
+from collections.abc import Iterator
+from datetime import datetime
+from itertools import pairwise
+
+from quorumseal.governance.differences import compare_policies
+from quorumseal.governance.plan import EVERYONE
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.ledger import Adoption
+from quorumseal.record.marks import Mark
+from quorumseal.rules import labels
+from quorumseal.rules.policies import LoggedPolicy, all_logs
+from quorumseal.terminal.times import day_text
+from quorumseal.terminal.words import count_text, names_text
+from quorumseal.value import Value
+from quorumseal_addons.audit.audit import Audit
+from quorumseal_addons.audit.replay import signed_by
+from quorumseal_addons.audit.rows import Row
+from quorumseal_addons.audit.words import find_request, request_text
+
+
+class Post(Value):
+    """What one signer is under one policy."""
+
+    name: str
+    is_machine: bool
+    roles: tuple[str, ...]
+    governs: bool
+
+
+def list_people(audit: Audit) -> Iterator[Row]:
+    """Yield a row for each time in which somebody had the same roles."""
+    since: dict[Post, datetime] = {}
+    spans: list[tuple[Post, datetime, datetime | None]] = []
+    for logged in audit.policies():
+        posts, at = _posts_of(logged), logged.entry.at
+        spans += [(post, start, at) for post, start in since.items() if post not in posts]
+        since = {post: since.get(post, at) for post in posts}
+    spans += [(post, start, None) for post, start in since.items()]
+    for post, start, end in sorted(spans, key=lambda span: (span[0].name, span[1])):
+        if audit.period.overlaps(start, end):
+            yield _describe(post, start, end, audit)
+
+
+def _posts_of(logged: LoggedPolicy) -> set[Post]:
+    governors = {each.name for each in logged.root.signers}
+    signers = {each.name: (each.machine, tuple(sorted(each.roles))) for each in logged.policy.signers}
+    everybody = dict.fromkeys(governors, (False, ())) | signers
+    return {
+        Post(name=name, is_machine=is_machine, roles=roles, governs=name in governors)
+        for name, (is_machine, roles) in everybody.items()
+    }
+
+
+def _describe(post: Post, start: datetime, end: datetime | None, audit: Audit) -> Row:
+    last = next((each.entry.at for each in audit.store.find(signed_by(post.name), newest=1)), None)
+    places = [
+        *(each for each in post.roles if each != EVERYONE),
+        *(["the root"] if post.governs else []),
+    ] or ["no role"]
+    who = f"The machine {post.name}" if post.is_machine else post.name
+    where = f"in {names_text(places, limit=len(places))}"
+    signed = f"last signed on {day_text(last)}" if last else "has signed no statement"
+    return Row(
+        at=start,
+        says=f"{who} is {where}; {signed}" if end is None else f"{who} was {where} until {day_text(end)}",
+        cells={
+            "name": post.name,
+            "machine": post.is_machine,
+            "roles": post.roles,
+            "root": post.governs,
+            "until": end,
+            "last_signed": last,
+        },
+    )
+
+
+def signers_of(logged: LoggedPolicy) -> tuple[str, ...]:
+    return tuple(sorted({each.signer.name for each in logged.root.signers_of(logged.signed.policy)}))
+
+
+def list_policies(audit: Audit) -> Iterator[Row]:
+    old = None
+    for new in audit.policies():
+        if audit.period.has(new.entry.at):
+            yield _compare(old, new)
+        old = new
+
+
+def _compare(old: LoggedPolicy | None, new: LoggedPolicy) -> Row:
+    found = compare_policies(old.root, old.policy, new.root, new.policy) if old else ()
+    weaker = tuple(f"{each.about}: {each.text}" for each in found if each.weakens)
+    others = tuple(f"{each.about}: {each.text}" for each in found if not each.weakens)
+    what = "changed the policy" if old else f"founded {new.root.organisation}"
+    if weaker:
+        what = "weakened the policy"
+    return Row(
+        at=new.entry.at,
+        mark=Mark.WARNING if weaker else Mark.FACT,
+        says=f"{names_text(signers_of(new))} {what}",
+        details=weaker or others,
+        cells={
+            "signers": signers_of(new),
+            "weaker": weaker,
+            "other_changes": others,
+            "digest": new.policy.digest,
+        },
+    )
+
+
+def list_new_logs(audit: Audit) -> Iterator[Row]:
+    """A new log is how a loss is mended, and also how history could be dropped."""
+    for old, new in pairwise(all_logs(audit.store)):
+        if not audit.period.has(new.entry.at):
+            continue
+        had, kept = ({each.commit for each in read_body(log.entry, Adoption).inherited} for log in (old, new))
+        known, dropped = set[str](), list[str]()
+        for logged in audit.store.scan(labels.COMMITS):
+            if logged.position < new.position:
+                known.add(commit := logged.entry.digest)
+                is_dropped = commit not in kept and (logged.position > old.position or commit in had)
+                if is_dropped and (request := find_request(logged.entry.ceremony, audit.store)):
+                    dropped.append(request_text(request))
+        unseen = len(kept - known - had)
+        details = [f"It dropped {names_text(dropped)}"] if dropped else []
+        if unseen:
+            details.append(f"It took over {count_text(unseen, 'commit')} that this copy lacks")
+        yield Row(
+            at=new.entry.at,
+            mark=Mark.ALARM if details else Mark.WARNING,
+            says=f"{names_text(signers_of(new))} started a new log; the old one may have gone on",
+            details=tuple(details),
+            cells={
+                "origin": new.policy.log.origin,
+                "signers": signers_of(new),
+                "dropped": tuple(dropped),
+                "unseen": unseen,
+            },
+        )

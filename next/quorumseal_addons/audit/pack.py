@@ -1,0 +1,154 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An audit pack is a folder: the log, and what follows from it for one period.
+
+Nobody signs it.  To check one is to make it again from its own log, and to compare every byte.
+"""
+
+import hashlib
+import json
+import os
+from argparse import ArgumentParser, ArgumentTypeError
+from collections.abc import Iterable, Iterator
+from itertools import chain, islice
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Annotated, Final
+
+from quorumseal.cli.files import open_plain_file, read_bytes, reading
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
+from quorumseal.proofs.strict_json.objects import Between, Inline, JsonObject
+from quorumseal.refusal import Refusal
+from quorumseal.rules import labels
+from quorumseal.rules.publication import bundle_name, make_bundle
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import count_meter
+from quorumseal.value import plain
+from quorumseal.wire.parcels import Item, read_parcel, write_parcel
+from quorumseal_addons.audit.audit import Audit
+from quorumseal_addons.audit.period import Period
+from quorumseal_addons.audit.questions import QUESTIONS, SAMPLE
+from quorumseal_addons.audit.release_answers import draw_sample, releases_in
+from quorumseal_addons.audit.rows import write_csv
+from quorumseal_addons.audit.scratch import Content
+from quorumseal_addons.audit.summary import Summary, summarise, summary_json
+
+MANIFEST: Final = "manifest.json"
+CHECKSUMS: Final = "SHA256SUMS"
+LOG: Final = "log.parcel"
+FORKS: Final = "forks.parcel"
+MAX_SAMPLE_SIZE: Final = 10_000
+_MAX_STRANGE_FILES: Final = 100
+
+
+class Draw(JsonObject):
+    """How a sample is drawn."""
+
+    seed: str
+    size: Annotated[int, Between(1, MAX_SAMPLE_SIZE)]
+
+
+class PackManifest(Document):
+    """All that its maker chose.  The rest follows from the log."""
+
+    TYPE = "https://quorumseal.dev/audit-pack/v1"
+
+    period: Inline[Period]
+    sample: Draw | None = None
+
+
+def add_size_option(parser: ArgumentParser) -> None:
+    parser.add_argument("--size", type=_read_size, default=5, metavar="N", help="of a sample (default: 5)")
+
+
+def _read_size(text: str) -> int:
+    if not (text.isascii() and text.isdigit() and 1 <= int(text[:9]) <= MAX_SAMPLE_SIZE):
+        raise ArgumentTypeError(f"write a number from 1 to {MAX_SAMPLE_SIZE}")
+    return int(text[:9])
+
+
+def read_manifest(folder: str) -> PackManifest:
+    try:
+        return read_file(read_bytes(str(Path(folder, MANIFEST)), MAX_DOCUMENT_BYTES), PackManifest)
+    except Refusal:
+        reason = f"{as_word(folder)} is no audit pack of this version: its {MANIFEST} cannot be read"
+        raise ExplainedError("pack.unknown", reason, "Name the folder that audit export wrote.") from None
+
+
+def read_pack(folder: str) -> Iterator[Item]:
+    """Yield its log, attachments and proofs of forks, unverified."""
+    yield from read_parcel(str(Path(folder, LOG)))
+    if os.path.lexists(forks := Path(folder, FORKS)):
+        yield from read_parcel(str(forks))
+
+
+def write_pack(audit: Audit, sample: Draw | None, folder: Path) -> Summary:
+    """Fill an empty folder.  The audit must have been asked nothing, or the pack gets more attachments."""
+    summary = summarise(audit)
+    _write(folder / MANIFEST, [write_file(PackManifest(period=audit.period, sample=sample)).decode()])
+    _write(folder / "summary.json", [json.dumps(summary_json(summary, audit), indent=2), "\n"])
+    for name, (topic, answer) in QUESTIONS.items():
+        _write(folder / "tables" / f"{name}.csv", write_csv(topic.columns.split(), answer(audit)))
+    if sample is not None:
+        drawn = draw_sample(audit, sample.seed, sample.size)
+        _write(folder / "tables" / "sample.csv", write_csv(SAMPLE.columns.split(), drawn))
+    _write(folder / "records.jsonl", _write_records(audit, summary.releases))
+    for case in audit.committed(audit.cases(labels.COMMITS)):
+        if case.is_witnessed:
+            # With the position, two bundles of one version differ, also where names know no case.
+            bundle = write_file(make_bundle(case, audit.store, audit.trees.prove))
+            _write(folder / "bundles" / f"{case.chain[-1].position}-{bundle_name(case)}", [bundle.decode()])
+    for mention in audit.store.mentions():
+        if mention.content is Content.EVIDENCE and mention.digest and audit.period.has(mention.at):
+            audit.attachments([mention.digest])
+    write_parcel(str(folder / LOG), chain(audit.replay.pages(), audit.store.used_attachments()))
+    if audit.forks:
+        write_parcel(str(folder / FORKS), audit.forks.values())
+    sums = [f"{_hash(folder / name)}  {name}\n" for name in sorted(_list_files(folder))]
+    _write(folder / CHECKSUMS, sums)
+    return summary
+
+
+def _write_records(audit: Audit, total: int) -> Iterator[str]:
+    show = count_meter("Writing records")
+    for done, each in enumerate(releases_in(audit), 1):
+        yield json.dumps(plain(audit.record(each.first_request.product, each.first_request.version))) + "\n"
+        show(done, total)
+
+
+def _write(path: Path, pieces: Iterable[str]) -> None:
+    path.parent.mkdir(exist_ok=True)
+    with path.open("x", encoding="utf-8", newline="") as file:
+        file.writelines(pieces)
+
+
+def find_defects(audit: Audit, folder: str) -> list[str]:
+    """Return what is wrong with the pack from which this audit was replayed."""
+    with reading(folder), TemporaryDirectory(prefix="quorumseal-") as scratch:
+        true, given = Path(scratch), Path(folder)
+        write_pack(audit, read_manifest(folder).sample, true)
+        expected = sorted(_list_files(true))
+        known = set(expected)
+        strange = islice((name for name in _list_files(given) if name not in known), _MAX_STRANGE_FILES)
+        defects = [f"{as_word(name)} does not belong in it" for name in sorted(strange)]
+        for name in expected:
+            path = given / name
+            if path.is_symlink() or not path.is_file():
+                defects.append(f"{name} is missing")
+            elif path.stat().st_size != (true / name).stat().st_size or _hash(path) != _hash(true / name):
+                defects.append(f"{name} does not say what follows from the log")
+    return defects
+
+
+def _list_files(folder: Path) -> Iterator[str]:
+    """Yield all but real folders, two levels deep: a pack has no more."""
+    for path in folder.iterdir():
+        if path.is_dir() and not path.is_symlink():
+            yield from (f"{path.name}/{each.name}" for each in path.iterdir())
+        else:
+            yield path.name
+
+
+def _hash(path: Path) -> str:
+    with open_plain_file(str(path), follow_link=False) as file:
+        return hashlib.file_digest(file, "sha256").hexdigest()

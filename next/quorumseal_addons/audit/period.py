@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The time that an audit is about.  The log is always replayed whole; a period only chooses what is told."""
+
+import re
+from argparse import ArgumentParser, ArgumentTypeError
+from contextlib import suppress
+from datetime import UTC, datetime, timedelta
+from typing import Final
+
+from quorumseal.proofs.strict_json.objects import JsonObject
+from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.terminal.times import time_text
+
+_MONTH: Final = r"2\d{3}-\d\d"
+_DAY: Final = rf"{_MONTH}-\d\d"
+_INSTANT: Final = rf"{_DAY}T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)"
+
+
+class Period(JsonObject):
+    """From ``since`` on, and before ``until``."""
+
+    since: datetime | None = None
+    until: datetime | None = None
+
+    def has(self, at: datetime) -> bool:
+        return (self.since is None or self.since <= at) and (self.until is None or at < self.until)
+
+    def overlaps(self, start: datetime, end: datetime | None) -> bool:
+        has_begun = self.until is None or start < self.until
+        return has_begun and (self.since is None or end is None or self.since < end)
+
+    @property
+    def text(self) -> str:
+        since = "the founding" if self.since is None else time_text(self.since)
+        return f"since {since}" if self.until is None else f"from {since} to {time_text(self.until)}"
+
+
+def add_period_options(parser: ArgumentParser) -> None:
+    parser.add_argument("--since", type=read_start, metavar="DATE", help="the first month, day or time (UTC)")
+    parser.add_argument("--until", type=read_end, metavar="DATE", help="the last: 2027-01, 2027-01-31")
+
+
+def read_start(text: str) -> datetime:
+    return _read_span(text)[0]
+
+
+def read_end(text: str) -> datetime:
+    """A month or a day is meant whole."""
+    return _read_span(text)[1]
+
+
+def _read_span(text: str) -> tuple[datetime, datetime]:
+    with suppress(ValueError):
+        if re.fullmatch(_MONTH, text, re.ASCII):
+            first = datetime.fromisoformat(f"{text}-01T00:00Z")
+            return first, (first + timedelta(days=31)).replace(day=1)
+        if re.fullmatch(_DAY, text, re.ASCII):
+            first = datetime.fromisoformat(f"{text}T00:00Z")
+            return first, first + timedelta(days=1)
+        if re.fullmatch(_INSTANT, text, re.ASCII):
+            instant = cut_to_milliseconds(datetime.fromisoformat(text).astimezone(UTC))
+            return instant, instant
+    raise ArgumentTypeError("write 2027-01, 2027-01-04 or 2027-01-04T09:00Z")

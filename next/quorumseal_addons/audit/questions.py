@@ -1,0 +1,111 @@
+# SPDX-License-Identifier: Apache-2.0
+"""All that an auditor can ask."""
+
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from quorumseal.value import Value
+from quorumseal_addons.audit import exception_answers as exceptions
+from quorumseal_addons.audit import key_answers, organisation_answers, release_answers
+from quorumseal_addons.audit.audit import Audit
+from quorumseal_addons.audit.rows import Row
+
+
+class Topic(Value, kw_only=False):
+    """A question, without what answers it."""
+
+    asks: str
+    noun: str
+    """What one row is."""
+    plural: str
+    columns: str
+    heading: str = ""
+    """``audit check`` asks those that have one."""
+
+
+_REQUEST: Final = "release action requester approvers why"
+_RELEASE: Final = "release state action requester approvals warnings waivers files why"
+
+# fmt: off
+QUESTIONS: Final[dict[str, tuple[Topic, Callable[[Audit], Iterator[Row]]]]] = {
+    "releases": (
+        Topic("what was asked for, and how does it stand?", "release", "releases", _RELEASE),
+        release_answers.list_releases,
+    ),
+    "approvals": (
+        Topic("who approved or rejected what?", "decision", "decisions",
+              "release action signer decision roles checks despite passkey key why"),
+        release_answers.list_decisions,
+    ),
+    "people": (
+        Topic("who had which roles, and when?", "set of roles", "sets of roles",
+              "name machine roles root until last_signed"),
+        organisation_answers.list_people,
+    ),
+    "breaches": (
+        Topic("which rules did the coordinator break?", "breach", "breaches", "code position",
+              "The coordinator broke its rules"),
+        exceptions.list_breaches,
+    ),
+    "keys": (
+        Topic("whose key was stolen, and what rested on it?", "lost key", "lost keys",
+              "owner keys blockers blocked_at revoked_at rested_on_it approved_again still_void why",
+              "Lost or stolen keys"),
+        key_answers.list_lost_keys,
+    ),
+    "logs": (
+        Topic("was a new log started, and what did it drop?", "new log", "new logs",
+              "origin signers dropped unseen", "New logs"),
+        organisation_answers.list_new_logs,
+    ),
+    "break-glass": (
+        Topic("was each ratified, and reported on?", "break-glass request", "break-glass requests",
+              f"{_REQUEST} ending ratified_at reported_at report", "Break-glass"),
+        exceptions.list_break_glass,
+    ),
+    "policies": (
+        Topic("how did the rules change, and what became weaker?", "policy", "policies",
+              "signers weaker other_changes digest", "Weakened policies"),
+        organisation_answers.list_policies,
+    ),
+    "warnings": (
+        Topic("what was approved despite warnings?", "request approved despite warnings",
+              "requests approved despite warnings", f"{_REQUEST} warned despite reasons",
+              "Approved despite warnings"),
+        exceptions.list_warnings,
+    ),
+    "waivers": (
+        Topic("what was approved without a check?", "waiver", "waivers", f"{_REQUEST} checks", "Waivers"),
+        exceptions.list_waivers,
+    ),
+    "retries": (
+        Topic("what was approved though somebody had rejected it?", "overruled rejection",
+              "overruled rejections", f"{_REQUEST} rejected_by", "Approved after a rejection"),
+        exceptions.list_retries,
+    ),
+    "revocations": (
+        Topic("what was held or revoked?", "hold or revocation", "holds and revocations",
+              f"{_REQUEST} until", "Holds and revocations"),
+        exceptions.list_revocations,
+    ),
+    "lifts": (
+        Topic("what was released again after that?", "lift", "lifts", f"{_REQUEST} lifted", "Lifts"),
+        exceptions.list_lifts,
+    ),
+    "extensions": (
+        Topic("which deadlines were moved?", "extension", "extensions", "release signer deadline",
+              "Extensions"),
+        exceptions.list_extensions,
+    ),
+    "missing": (
+        Topic("which findings and texts are gone?", "missing attachment", "missing attachments",
+              "about signer content digest", "Missing attachments"),
+        exceptions.list_missing,
+    ),
+}
+SIGNED: Final = Topic("what did a person, or a key, sign?", "signature", "signatures",
+                      "signer what release needed key")
+SAMPLE: Final = Topic("which approved releases shall I look at?", "release drawn", "releases drawn",
+                      f"{_RELEASE} rank")
+"""These two take a word: a name or a key, and a seed."""
+# fmt: on

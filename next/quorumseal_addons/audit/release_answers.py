@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What was released, and who decided on it."""
+
+from collections.abc import Iterator
+from datetime import datetime
+from hashlib import sha256
+from heapq import nsmallest
+
+from quorumseal.kernel.statements import Approval, Request
+from quorumseal.record.marks import Mark
+from quorumseal.rules import labels
+from quorumseal.rules.cases import release_name
+from quorumseal.rules.notes import decision_notes
+from quorumseal.terminal.verdict_line import Viewer, verdict_words
+from quorumseal.terminal.words import count_text, names_text
+from quorumseal.value import Value, replace
+from quorumseal_addons.audit.audit import Audit
+from quorumseal_addons.audit.replay import Sign
+from quorumseal_addons.audit.rows import Row
+from quorumseal_addons.audit.words import find_request, request_text
+
+
+class DatedRelease(Value):
+    """A version belongs to the day of its first approval; without one, to that of its last request."""
+
+    first_request: Request
+    at: datetime
+    was_approved: bool
+
+
+def releases_in(audit: Audit) -> Iterator[DatedRelease]:
+    store = audit.store
+    for logged in store.scan(labels.releases()):
+        if request := find_request(logged.entry.ceremony, store):
+            commits = store.find(labels.released(request.product, request.version))
+            dated = commits or store.find(labels.requests(request.product, request.version), newest=1)
+            if audit.period.has(at := dated[0].entry.at):
+                yield DatedRelease(first_request=request, at=at, was_approved=bool(commits))
+
+
+def list_releases(audit: Audit) -> Iterator[Row]:
+    return (_describe(each, audit) for each in releases_in(audit))
+
+
+def draw_sample(audit: Audit, seed: str, size: int) -> Iterator[Row]:
+    """Yield the approved releases with the lowest SHA-256 of seed, line feed and name: easy to redo."""
+
+    def rank(release: DatedRelease) -> str:
+        text = f"{seed}\n{release_name(release.first_request)}"
+        return sha256(text.encode(errors="surrogateescape")).hexdigest()
+
+    for each in nsmallest(size, (each for each in releases_in(audit) if each.was_approved), key=rank):
+        row = _describe(each, audit)
+        yield replace(row, cells={**row.cells, "rank": rank(each)})
+
+
+def _describe(release: DatedRelease, audit: Audit) -> Row:
+    record = audit.record(release.first_request.product, release.first_request.version)
+    name, main = release_name(release.first_request), record.request(record.main)
+    mark, words = verdict_words(record, Viewer())
+    seated = [(role.role, [each.who for each in role.signed]) for role in main.seats if role.signed]
+    approvals = tuple(f"{role}: {', '.join(names)}" for role, names in seated)
+    return Row(
+        at=release.at,
+        mark=mark,
+        says=f"{name} {words}",
+        details=("; ".join([f"{main.requester} asked", *approvals]),),
+        cells={
+            "release": name,
+            "state": str(record.verdict.state),
+            "action": str(main.action),
+            "requester": main.requester,
+            "approvals": approvals,
+            "warnings": record.verdict.alarms + record.verdict.warnings,
+            "waivers": main.waivers,
+            "files": tuple(f"{each.digest} {each.name}" for each in record.files),
+            "why": main.reason,
+        },
+    )
+
+
+def list_decisions(audit: Audit) -> Iterator[Row]:
+    decided = (each.entry for each in audit.store.scan(Sign.DECISION) if audit.period.has(each.entry.at))
+    for case in audit.load(each.ceremony or "" for each in decided):
+        attached = audit.attached(case)
+        for logged, signed in zip(case.chain[1:], case.ceremony.decisions, strict=False):
+            if not audit.period.has(logged.entry.at):
+                continue
+            said, is_yes = signed.decision, isinstance(signed.decision, Approval)
+            verb, despite = "approved" if is_yes else "rejected", attached.despite(said)
+            # A signer may name any role; only those that the policy gives them are told.
+            roles = tuple(sorted(said.roles & case.ceremony.policy.roles_held(said.signer, signed.key)))
+            reason = attached.text(decision_notes(said).reason)
+            how = f" for {names_text(roles)}" if roles else ""
+            how += f", despite {count_text(len(despite), 'warning')}" if despite else ""
+            yield Row(
+                at=logged.entry.at,
+                mark=Mark.WARNING if despite else Mark.FACT,
+                says=f"{said.signer} {verb} {request_text(case.request)}{how}",
+                wrote=reason,
+                cells={
+                    "release": case.release,
+                    "action": str(case.request.action),
+                    "signer": said.signer,
+                    "decision": verb,
+                    "roles": roles,
+                    "checks": tuple(sorted(said.checks)) if isinstance(said, Approval) else (),
+                    "despite": despite,
+                    "passkey": signed.key.is_passkey,
+                    "key": signed.key.id,
+                    "why": reason,
+                },
+            )

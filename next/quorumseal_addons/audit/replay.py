@@ -1,0 +1,205 @@
+# SPDX-License-Identifier: Apache-2.0
+"""From the items of a parcel to a verified log.  Nothing in them is believed, not even an agent's own."""
+
+from collections.abc import Iterable, Iterator
+from datetime import datetime
+from enum import StrEnum
+from typing import Final
+
+from quorumseal.kernel.entries import Entry, EntryType, read_body, read_entry
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Approval, Decision, Rejection, Request, Statement
+from quorumseal.proofs.log.note import open_checkpoint
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules import labels
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.notes import Extension, attachments_of, decision_notes, request_notes
+from quorumseal.rules.state import Folded, LogState, begin, count_note, fold
+from quorumseal.rules.statements import open_declaration
+from quorumseal.rules.witnessing import load_note_key
+from quorumseal.terminal.screen import count_meter
+from quorumseal.value import Value
+from quorumseal.wire.link import LogPage
+from quorumseal.wire.parcels import ForkProof, Item
+from quorumseal_addons.audit.conduct import Conduct
+from quorumseal_addons.audit.scratch import Content, Mention, Scratch
+from quorumseal_addons.audit.words import request_of
+
+MAX_FORK_PROOFS: Final = 8
+"""Of one copy.  One is enough to convict, and each may be large."""
+_MAX_PAGE_BYTES: Final = 1 << 20
+
+
+class Sign(StrEnum):
+    """The audit's own labels: by these it finds what is unusual, and reads no plain release twice."""
+
+    DECISION = "audit decision"
+    REJECTION = "audit rejection"
+    BREAK_GLASS = "audit break-glass"
+    WAIVER = "audit waiver"
+    LIFT = "audit lift"
+    EXTENSION = "audit extension"
+
+
+def signed_by(name_or_key: str) -> str:
+    """Return the label of the statements of a signer, or of a key's id."""
+    return f"audit by {name_or_key}"
+
+
+class SignedLog(Value):
+    """One log of the organisation, up to a checkpoint that its key has signed."""
+
+    origin: str
+    first: int
+    size: int
+    checkpoint: bytes
+
+
+class Replay:
+    """All logs of an organisation, folded into a store."""
+
+    state: LogState
+
+    def __init__(self, items: Iterable[Item], store: Scratch, *, at: datetime) -> None:
+        """Refuse what no agent would have kept.  The caller checks whose log it is."""
+        self.store, self.conduct, self._at = store, Conduct(store), at
+        self.logs: list[SignedLog] = []
+        self.forks: list[ForkProof] = []
+        """Unverified."""
+        self.blocked_at: dict[str, datetime] = {}
+        self.size = 0
+        for item in items:
+            match item:
+                case LogPage():
+                    self._read_page(item)
+                case Attachment():
+                    store.keep(item)
+                case ForkProof() if len(self.forks) < MAX_FORK_PROOFS:
+                    self.forks.append(item)
+                case _:
+                    pass  # what is still on its way to the log
+        require(self.size > 0, "log.empty")
+        require(self._is_covered, "log.proof")
+        self.conduct.pause(self.state)
+
+    @property
+    def _is_covered(self) -> bool:
+        """Whether a signed checkpoint covers all entries so far."""
+        return self.size == sum(each.size for each in self.logs)
+
+    def _read_page(self, page: LogPage) -> None:
+        show, end = count_meter("Replaying the log"), self.size + len(page.entries)
+        try:
+            for data in page.entries:
+                show(self.size, end)
+                self._read_entry(read_entry(data))
+                self.size += 1
+        finally:
+            show(end, end)
+        if page.checkpoint and self.size:
+            state, log = self.state, self.state.policy.log
+            keys = filter(None, [load_note_key(log.key)])
+            require(open_checkpoint(page.checkpoint, log.origin, keys) == state.checkpoint, "log.proof")
+            size = state.size - state.first
+            signed = SignedLog(origin=log.origin, first=state.first, size=size, checkpoint=page.checkpoint)
+            self.logs = [*(each for each in self.logs if each.origin != log.origin), signed]
+
+    def _read_entry(self, entry: Entry) -> None:
+        if not self.size:
+            self.state = begin(entry, self.store, pinned=None, at=self._at)
+            return
+        before = self.state
+        folded = fold(before, entry, self.store, at=self._at)
+        is_next_log = folded.state.first != before.first
+        require(not is_next_log or self._is_covered, "log.proof")
+        if entry.at > before.ledger.at:
+            self.conduct.pause(before)
+        self.state = self._judge(folded, before).keep(self.store)
+        self.conduct.follow(entry, before, self.state)
+        for key in self.state.blocked - before.blocked:
+            self.blocked_at.setdefault(key, entry.at)
+
+    def _judge(self, folded: Folded, before: LogState) -> Folded:
+        """Return what counts of an entry, as ``advance`` does."""
+        entry = folded.entry
+        match entry.type:
+            case EntryType.STATEMENT:
+                case = folded.state.open[entry.ceremony or ""]
+                said: tuple[Statement, Key] = case.request, case.ceremony.request_key
+                if entry.previous is not None:
+                    said = case.ceremony.decisions[-1].decision, case.ceremony.decisions[-1].key
+                self.conduct.judge_statement(*said, case, entry, before)
+                self._index(*said, entry)
+            case EntryType.COMMIT | EntryType.ABORT:
+                self.conduct.judge_ending(entry, before)
+            case EntryType.POLICY:
+                self.conduct.judge_policy(before, folded.state)
+            case EntryType.NOTE:
+                try:
+                    folded = count_note(folded, self.store)
+                except Refusal as refusal:
+                    self.conduct.refuse_note(refusal, entry, before)
+                    return folded
+                if labels.COSIGNATURES not in folded.labels:
+                    self._index(*open_declaration(read_body(entry, Envelope), before.policy), entry)
+            case _:
+                pass  # the kernel has judged a status entry
+        return folded
+
+    def _index(self, statement: Statement, key: Key, entry: Entry) -> None:
+        signer, request = statement.signer, request_of(statement)
+        for label in (signed_by(signer), signed_by(key.id), *_signs_of(statement)):
+            self.store.label(self.size, str(label))
+        for content, digest in _attached_to(statement):
+            self.store.mention(
+                Mention(at=entry.at, signer=signer, request=request, content=content, digest=digest)
+            )
+
+    def pages(self) -> Iterator[LogPage]:
+        """Yield all logs again, in pages that depend on the entries alone."""
+        for log in self.logs:
+            start, page, size = 0, list[bytes](), 0
+            for data in self.store.entries(log.first, log.first + log.size):
+                if size > _MAX_PAGE_BYTES:
+                    yield LogPage(origin=log.origin, start=start, entries=tuple(page), is_last=False)
+                    start, page, size = start + len(page), [], 0
+                page.append(data)
+                size += len(data)
+            is_last = log is self.logs[-1]
+            yield LogPage(
+                origin=log.origin,
+                start=start,
+                entries=tuple(page),
+                checkpoint=log.checkpoint,
+                is_last=is_last,
+            )
+
+
+def _signs_of(statement: Statement) -> list[Sign]:
+    request = statement if isinstance(statement, Request) else None
+    holds = {
+        Sign.DECISION: isinstance(statement, Decision),
+        Sign.REJECTION: isinstance(statement, Rejection),
+        Sign.EXTENSION: isinstance(statement, Extension),
+        Sign.BREAK_GLASS: request is not None and request.action is Action.BREAK_GLASS,
+        Sign.WAIVER: request is not None and bool(request.waivers),
+        Sign.LIFT: request is not None and bool(request.lifts),
+    }
+    return [sign for sign in Sign if holds[sign]]
+
+
+def _attached_to(statement: Statement) -> Iterator[tuple[Content, str | None]]:
+    if isinstance(statement, Request):
+        notes = request_notes(statement)
+        yield from ((Content.EVIDENCE, each.attachment) for each in notes.evidence)
+        texts = [notes.reason]
+    elif isinstance(statement, Decision):
+        said = decision_notes(statement)
+        if said.findings or isinstance(statement, Approval):
+            yield Content.FINDINGS, said.findings
+        texts = [said.reason]
+    else:
+        texts = [*attachments_of(statement)]
+    yield from ((Content.TEXT, digest) for digest in texts if digest)

@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A store for one replay.  It is a nameless file, so a log of any length needs little memory."""
+
+import sqlite3
+from collections import OrderedDict
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import closing, contextmanager
+from datetime import UTC, datetime
+from enum import StrEnum
+from typing import Final
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.entries import read_entry
+from quorumseal.proofs.strict_json.document import MAX_INTEGER
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.history import Logged
+from quorumseal.value import Value
+
+_MAX_CACHED_ENTRIES: Final = 2000
+_MAX_CACHED_BYTES: Final = 8 << 10
+"""Of one entry."""
+_TABLES: Final = """
+    PRAGMA journal_mode = OFF;
+    CREATE TABLE entries (position INTEGER PRIMARY KEY, data BLOB);
+    CREATE TABLE labels (label TEXT, position INTEGER, PRIMARY KEY (label, position)) WITHOUT ROWID;
+    CREATE TABLE attachments (digest TEXT PRIMARY KEY, data BLOB);
+    CREATE TABLE used (digest TEXT PRIMARY KEY);
+    CREATE TABLE mentions (at REAL, signer TEXT, request TEXT, content TEXT, digest TEXT);
+    BEGIN;
+"""
+
+
+class Content(StrEnum):
+    """What an attachment holds."""
+
+    FINDINGS = "findings"
+    TEXT = "text"
+    EVIDENCE = "evidence"
+
+
+class Mention(Value):
+    """A statement's word that an attachment belongs to it."""
+
+    at: datetime
+    signer: str
+    request: str | None
+    content: Content
+    digest: str | None
+    """None where an approval names no findings."""
+
+
+class Scratch:
+    """Entries by their labels, and attachments by their digests."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._run = database.execute
+        self._cached: OrderedDict[int, Logged] = OrderedDict()
+        database.executescript(_TABLES)
+
+    def add(self, logged: Logged, labels: Iterable[str]) -> None:
+        self._run("INSERT INTO entries VALUES (?, ?)", (logged.position, logged.entry.data))
+        for label in labels:
+            self.label(logged.position, label)
+        self._remember(logged)
+
+    def label(self, position: int, label: str) -> None:
+        self._run("INSERT OR IGNORE INTO labels VALUES (?, ?)", (label, position))
+
+    def find(self, label: str, *, newest: int | None = None, before: int | None = None) -> Sequence[Logged]:
+        query = "SELECT position FROM labels WHERE label = ? AND position < ? ORDER BY position DESC LIMIT ?"
+        limits = MAX_INTEGER if before is None else before, -1 if newest is None else newest
+        return [
+            self._load(position) for (position,) in reversed(self._run(query, (label, *limits)).fetchall())
+        ]
+
+    def scan(self, label: str, start: int = 0) -> Iterator[Logged]:
+        """Yield the entries with a label one by one, the oldest first."""
+        query = "SELECT position FROM labels WHERE label = ? AND position >= ? ORDER BY position"
+        return (self._load(position) for (position,) in self._run(query, (label, start)))
+
+    def entries(self, start: int, end: int) -> Iterator[bytes]:
+        query = "SELECT data FROM entries WHERE position >= ? AND position < ? ORDER BY position"
+        return (data for (data,) in self._run(query, (start, end)))
+
+    def _load(self, position: int) -> Logged:
+        if position in self._cached:
+            self._cached.move_to_end(position)
+            return self._cached[position]
+        return self._remember(
+            Logged(position=position, entry=read_entry(*self.entries(position, position + 1)))
+        )
+
+    def _remember(self, logged: Logged) -> Logged:
+        if len(logged.entry.data) <= _MAX_CACHED_BYTES:
+            self._cached[logged.position] = logged
+        if len(self._cached) > _MAX_CACHED_ENTRIES:
+            self._cached.popitem(last=False)
+        return logged
+
+    def mention(self, mention: Mention) -> None:
+        row = mention.at.timestamp(), mention.signer, mention.request, str(mention.content), mention.digest
+        self._run("INSERT INTO mentions VALUES (?, ?, ?, ?, ?)", row)
+
+    def mentions(self) -> Iterator[Mention]:
+        for seconds, signer, request, content, digest in self._run("SELECT * FROM mentions ORDER BY rowid"):
+            at = datetime.fromtimestamp(seconds, UTC)
+            yield Mention(at=at, signer=signer, request=request, content=Content(content), digest=digest)
+
+    def keep(self, attachment: Attachment) -> None:
+        """Only the digest of its own bytes finds it, so one that was changed is missing."""
+        self._run("INSERT OR IGNORE INTO attachments VALUES (?, ?)", (attachment.digest, attachment.data))
+
+    def has_attachment(self, digest: str) -> bool:
+        return bool(self._run("SELECT 1 FROM attachments WHERE digest = ?", (digest,)).fetchall())
+
+    def use_attachment(self, digest: str) -> Attachment | None:
+        self._run("INSERT OR IGNORE INTO used VALUES (?)", (digest,))
+        found = self._run("SELECT data FROM attachments WHERE digest = ?", (digest,)).fetchall()
+        return Attachment(data=found[0][0]) if found else None
+
+    def used_attachments(self) -> Iterator[Attachment]:
+        """Yield those that some answer rests on; a pack has no others."""
+        query = "SELECT data FROM used JOIN attachments USING (digest) ORDER BY used.digest"
+        return (Attachment(data=data) for (data,) in self._run(query))
+
+
+@contextmanager
+def open_scratch() -> Iterator[Scratch]:
+    try:
+        with closing(sqlite3.connect("", isolation_level=None)) as database:
+            yield Scratch(database)
+    except sqlite3.OperationalError as error:
+        reason = f"The audit cannot write its temporary file: {error}"
+        raise ExplainedError("usage.file", reason, "Make room, or name another folder in TMPDIR.") from None

@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The audit's answers on a terminal."""
+
+from collections.abc import Iterable, Sequence
+from datetime import datetime
+from typing import Final
+
+from quorumseal.record.marks import Mark
+from quorumseal.terminal.layout import GAP
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.times import day_text, distance_text, time_text
+from quorumseal.terminal.words import count_text
+from quorumseal_addons.audit.audit import Audit
+from quorumseal_addons.audit.questions import QUESTIONS
+from quorumseal_addons.audit.rows import Row
+from quorumseal_addons.audit.source import Source
+from quorumseal_addons.audit.summary import LIMITS, Summary, find_gaps
+
+MAX_ROWS_PER_QUESTION: Final = 10
+
+
+def verdict_of(summary: Summary, audit: Audit) -> tuple[Mark, str]:
+    broken, organisation = len(summary.to_explain["breaches"]), audit.state.root.organisation
+    bent = count_text(summary.count - broken, "thing")
+    if broken:
+        more = f"; and people have {bent} to explain" if summary.count > broken else ""
+        return (
+            Mark.ALARM,
+            f"{organisation}'s coordinator broke its rules: {count_text(broken, 'breach', 'breaches')}{more}",
+        )
+    if summary.count:
+        return (
+            summary.mark,
+            f"{organisation} has {bent} to explain. The log shows no breach by its coordinator",
+        )
+    if find_gaps(audit):
+        return (
+            Mark.UNKNOWN,
+            f"Nothing to explain so far, but this is not the whole answer about {organisation}",
+        )
+    return Mark.PROVED, f"{organisation}'s log shows no broken or bent rule"
+
+
+def draw_summary(screen: Screen, summary: Summary, audit: Audit, source: Source) -> None:
+    screen.say(*verdict_of(summary, audit))
+    screen.add(f"{count_text(summary.releases, 'release')} {audit.period.text}")
+    for name, rows in summary.to_explain.items():
+        if rows:
+            screen.line()
+            screen.line(f"{QUESTIONS[name][0].heading}: {len(rows):,}")
+            draw_rows(screen, rows[:MAX_ROWS_PER_QUESTION])
+            if folded := rows[MAX_ROWS_PER_QUESTION:]:
+                screen.say(folded[0].mark, f"and {len(folded):,} more:", indent=GAP)
+                screen.command(GAP, source.command(f"ask {name}"))
+
+
+def draw_rows(screen: Screen, rows: Iterable[Row]) -> None:
+    for row in rows:
+        screen.item(f"{day_text(row.at):>11}", row.says, mark=row.mark)
+        for detail in row.details:
+            screen.item(" " * 13, detail)
+        if row.wrote:
+            screen.quote(row.wrote, indent=" " * 17, max_lines=4)
+
+
+def draw_reach(screen: Screen, audit: Audit, *, at: datetime) -> None:
+    """Say up to when the answer knows, and why it may be incomplete."""
+    screen.line()
+    for doubt in find_gaps(audit):
+        screen.say(Mark.UNKNOWN, doubt)
+    ends = f"{time_text(audit.at)} ({distance_text(audit.at, at=at)})"
+    seen = audit.witnessed_until
+    witnessed = f"a witness last cosigned on {time_text(seen)}" if seen else "no witness has cosigned it"
+    screen.say(Mark.FACT, f"As of entry {audit.state.size:,}, of {ends}; {witnessed}")
+
+
+def draw_limits(screen: Screen) -> None:
+    screen.say(Mark.UNKNOWN, "What no log can show:")
+    for limit in LIMITS:
+        screen.item("-", limit)
+
+
+def draw_defects(screen: Screen, defects: Sequence[str]) -> None:
+    screen.say(Mark.ALARM, "This pack was changed, or made by another version. Use none of its files")
+    for defect in defects[:MAX_ROWS_PER_QUESTION]:
+        screen.add(defect)
+    if folded := defects[MAX_ROWS_PER_QUESTION:]:
+        screen.add(f"and {len(folded):,} more")
+    screen.line()
+    screen.line("Its log is genuine, though, and says:")

@@ -1,0 +1,86 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Was any rule bent?  The rows that want an explanation, of all questions; and how far the answer reaches."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from quorumseal.record.marks import Mark
+from quorumseal.terminal.times import time_text
+from quorumseal.value import Plain, Value, plain
+from quorumseal_addons.audit.audit import Audit
+from quorumseal_addons.audit.questions import QUESTIONS
+from quorumseal_addons.audit.release_answers import releases_in
+from quorumseal_addons.audit.rows import Row
+
+LIMITS: Final = (
+    "what the coordinator refused or dropped, such as a rejection: ask the signers",
+    "whether others were shown another log: compare, with --against",
+    "what was shipped without a request, and whether approvers read what they were shown",
+)
+"""What no log shows."""
+
+
+class Summary(Value):
+    """The answer of ``audit check``."""
+
+    releases: int
+    to_explain: Mapping[str, tuple[Row, ...]]
+    """By question; the worst first."""
+
+    @property
+    def count(self) -> int:
+        return sum(map(len, self.to_explain.values()))
+
+    @property
+    def mark(self) -> Mark:
+        marks = (row.mark for rows in self.to_explain.values() for row in rows)
+        return min(marks, key=lambda each: each.rank, default=Mark.PROVED)
+
+
+def summarise(audit: Audit) -> Summary:
+    audit.fetch_texts()
+    found = {
+        name: tuple(
+            sorted((row for row in answer(audit) if row.needs_explaining), key=lambda row: row.mark.rank)
+        )
+        for name, (topic, answer) in QUESTIONS.items()
+        if topic.heading
+    }
+    return Summary(releases=sum(1 for _ in releases_in(audit)), to_explain=found)
+
+
+def find_gaps(audit: Audit) -> list[str]:
+    """Return why the answers so far may be incomplete."""
+    since, until, gaps = audit.period.since, audit.period.until, [*audit.doubts]
+    if any(each is not None and audit.at < each for each in (since, until)):
+        gaps.append(f"The log ends on {time_text(audit.at)}, before the period does")
+    if audit.lacked_attachments:
+        gaps.append("This copy lacks some findings or texts, so warnings may be untold. A pack has them all")
+    if audit.state.terms.drill:
+        gaps.append("This is a drill: one person has all the keys")
+    return gaps
+
+
+def reach_json(audit: Audit) -> dict[str, Plain]:
+    """Return whose log it is, and up to when it knows."""
+    state = audit.state
+    return {
+        "organisation": state.root.organisation,
+        "root": state.root.digest,
+        "entries": state.size,
+        "since": plain(audit.period.since),
+        "until": plain(audit.period.until),
+        "known_until": plain(audit.at),
+        "witnessed_until": plain(audit.witnessed_until),
+        "doubts": plain(find_gaps(audit)),
+    }
+
+
+def summary_json(summary: Summary, audit: Audit) -> dict[str, Plain]:
+    return {
+        **reach_json(audit),
+        "releases": summary.releases,
+        "counts": {name: len(rows) for name, rows in summary.to_explain.items()},
+        "to_explain": {name: [row.to_json() for row in rows] for name, rows in summary.to_explain.items()},
+        "cannot_know": plain(LIMITS),
+    }

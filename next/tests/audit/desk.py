@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An auditor with a folder, a trust file and no agent; and an office that hands them copies of its log."""
+
+import json
+import shlex
+from collections.abc import Iterator
+from contextlib import redirect_stderr, redirect_stdout
+from datetime import UTC, datetime
+from io import StringIO
+from pathlib import Path
+from typing import Any, Final
+
+from quorumseal.cli.main import main
+from quorumseal.kernel.documents import write_file
+from quorumseal.rules.proposals import Proposal
+from quorumseal.wire.link import LogPage
+from quorumseal.wire.parcels import Item, write_parcel
+from tests.stage.records import CarefulOffice
+from tests.stage.team import Answer
+
+FOUNDED: Final = datetime(2024, 1, 8, 9, tzinfo=UTC)
+"""In the past: the audit reads the real clock."""
+
+
+class AuditedOffice(CarefulOffice):
+    def __init__(self, **changes: Any) -> None:
+        super().__init__(at=FOUNDED, **changes)
+        self.ended_logs: list[LogPage] = []
+
+    def adopt(self, proposal: Proposal) -> None:
+        if proposal.policy.log.origin != self.state.policy.log.origin:
+            self.ended_logs.append(self.page())
+        super().adopt(proposal)
+
+    def page(self) -> LogPage:
+        entries = tuple(each.entry.data for each in self.store.entries[self.state.first :])
+        origin = self.state.policy.log.origin
+        return LogPage(origin=origin, start=0, entries=entries, checkpoint=self.checkpoint(), is_last=True)
+
+    def items(self) -> Iterator[Item]:
+        yield from (*self.ended_logs, self.page(), *self.attachments.values())
+
+
+def run(line: str) -> Answer:
+    with redirect_stdout(StringIO()) as out, redirect_stderr(StringIO()) as err:
+        code = main(shlex.split(line))
+    return Answer(int(code), out.getvalue(), err.getvalue())
+
+
+def hand_over(office: AuditedOffice, name: str = "log") -> str:
+    """Write a copy and the trust file into the present folder, and return the options that name them."""
+    write_parcel(name, office.items())
+    Path("trust.json").write_bytes(write_file(office.trust))
+    return f"{name} --trust trust.json"
+
+
+def check(office: AuditedOffice, options: str = "") -> Answer:
+    return run(f"audit check {hand_over(office)} {options}")
+
+
+def explained(office: AuditedOffice, options: str = "") -> dict[str, list[str]]:
+    """Return the sentences of ``audit check`` by question, for those that have any."""
+    found = json.loads(check(office, f"{options} --json").out)["to_explain"]
+    return {name: [row["says"] for row in rows] for name, rows in found.items() if rows}
+
+
+def ask(office: AuditedOffice, question: str) -> Any:
+    return run(f"audit ask {question} --log {hand_over(office)} --json").json["rows"]
