@@ -22,6 +22,8 @@ from quorumseal.terminal.verdict_line import verdict_line as verdict_line
 from quorumseal.terminal.words import count_text, names_text
 
 MAX_SHOWN_FILES: Final = 8
+_NOT_FOUND_BY_ALL: Final = frozenset({"files-missing", "colleague-warned", "rejected"})
+"""Warnings about this machine, or about what came after an approval."""
 _MAX_NAME_COLUMNS: Final = 28
 
 
@@ -189,7 +191,7 @@ def _draw_asked(screen: Screen, request: RequestRecord) -> None:
 
 def _draw_disagreements(screen: Screen, asked: RequestRecord, own: Sequence[Finding], viewer: Viewer) -> None:
     """Somebody who signs empty findings hides nothing: the next machine finds it, and says so."""
-    warned = {each.code for each in own if each.is_warning}
+    warned = {each.code for each in own if each.is_warning} - _NOT_FOUND_BY_ALL
     approvals = (each for role in asked.seats for each in role.signed if each.who != viewer.name)
     if blind := [each.who for each in approvals if not warned <= set(each.despite)]:
         screen.say(

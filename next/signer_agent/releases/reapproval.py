@@ -64,6 +64,8 @@ def start_again(desk: Desk, deadline: Span | None, consent: Consent, folder: str
     asked = {
         (Release.of(each.request), frozenset(each.request.artifacts)) for each, _ in _find_asked_again(desk)
     }
+    kept = (each.statement for each in agent.journal.unarrived())
+    asked |= {(Release.of(each), frozenset(each.artifacts)) for each in kept if isinstance(each, Request)}
     for void in find_all_void(agent):
         old = void.request
         if (Release.of(old), frozenset(old.artifacts)) in asked:
@@ -217,8 +219,10 @@ def _conclude(desk: Desk, rows: Sequence[Row]) -> int:
     if desk.as_json:
         codes = {Release.of(each.request).word: each.refusal.code for each in rows if each.refusal}
         print_json({"done": is_done, "releases": plain(records), "left_out": codes})
-    elif rows and not desk.tell_of_parcel():
-        draw_list(desk.screen, records, desk.viewer)
+    elif signed := [each for each in rows if each.is_asked or each.refusal is None]:
+        desk.screen.say(Mark.PROVED, f"You signed for {count_text(len(signed), 'release')}.")
+        if not desk.tell_of_parcel():
+            draw_list(desk.screen, records, desk.viewer)
     if left:
         first = left[0]
         is_open = first.request.digest in desk.agent.state.open

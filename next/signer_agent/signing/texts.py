@@ -3,9 +3,9 @@
 
 from argparse import ArgumentTypeError
 
+from quorumseal.characters import is_invisible
 from quorumseal.record.attached import MAX_TEXT_CHARS
 from quorumseal.rules.attachments import Attachment
-from quorumseal.terminal.foreign_text import is_invisible
 from signer_agent.signing.statements import attach
 
 

@@ -92,3 +92,11 @@ def test_what_a_release_lifted_is_lifted_again_and_needs_a_look_of_its_own(peopl
     assert "It lifts a revocation" in people.run("rita", "start --again --yes").text
     assert people.cases()[-1].request.lifts == lifts
     assert "It has warnings: lift" in people.refused("bob", "approve --again --yes").text
+
+
+def test_an_air_gapped_requester_who_runs_it_twice_asks_once(robbed: People) -> None:
+    robbed.run("bob", "fetch --log log.parcel")
+    for _ in range(2):
+        robbed.run("rita", "start --again --yes --from log.parcel --out signed.parcel")
+    robbed.run("bob", "submit signed.parcel")
+    assert open_versions(robbed) == ["2.0", "3.0"]
