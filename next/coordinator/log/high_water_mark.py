@@ -44,7 +44,9 @@ class HighWaterMark:
                 f"cannot be read: {error.strerror}", "Let the coordinator read it."
             ) from None
         if found := [*filter(None, map(_read_slot, slots))]:
-            self._count, self.reached = max(found, key=lambda slot: slot[0])
+            count, checkpoint = max(found, key=lambda slot: slot[0])
+            if count > self._count:  # else this process knows as much, or more than it could write
+                self._count, self.reached = count, checkpoint
         elif any(slots):
             raise self._unusable(
                 "is damaged", "If you know that the database was not set back, move it away."

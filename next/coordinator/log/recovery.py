@@ -11,6 +11,7 @@ from typing import Final
 
 from coordinator.log.head import Head, load_head, move_head, open_log_checkpoint
 from coordinator.log.rewind_detector import find_rewind as find_rewind
+from coordinator.storage.label_cache import LabelCache
 from coordinator.storage.location import remember_location
 from coordinator.storage.storage import Storage
 from coordinator.storage.transaction import Transaction
@@ -46,6 +47,7 @@ def import_log(
     """
     with storage.writing() as transaction:
         head, has_pages = load_head(transaction), False
+        transaction.cache = LabelCache()
         for item in items:
             if isinstance(item, LogPage) and item.origin:
                 head, has_pages = _import_page(transaction, head, item, at), True

@@ -64,6 +64,13 @@ class RewindDetector:
     def confirm_saved(self) -> None:
         self._unsaved.clear()
 
+    def find_reason_not_to_begin(self, origin: str) -> ExplainedError | None:
+        """The root may begin a next log whatever the last one lacks, but not one that has begun before."""
+        return self._lost if self.mark.reached and self.mark.reached.origin == origin else None
+
+    def forget_last_log(self) -> None:
+        self._lost, self._waiting, self._has_moved = None, None, False
+
     def hear(self, witness: str, origin: str | None, size: int) -> None:
         """Take a witness's word for how far it has read.  A lie can only prolong the wait."""
         if self._waiting is not None:

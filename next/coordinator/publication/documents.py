@@ -2,6 +2,7 @@
 """Bundles and the status file, as bytes."""
 
 import threading
+from collections.abc import Sequence
 from datetime import datetime, timedelta
 from functools import partial
 from typing import Final
@@ -13,7 +14,9 @@ from coordinator.writer.writer import Writer
 from quorumseal.kernel.documents import write_file, write_payload
 from quorumseal.kernel.status import StatusFile
 from quorumseal.proofs.signatures.dsse import sign_payload
+from quorumseal.rules import labels
 from quorumseal.rules.cases import Case
+from quorumseal.rules.history import Logged
 from quorumseal.rules.publication import make_bundle, make_status
 
 STATUS_NAME: Final = "status.json"
@@ -33,7 +36,8 @@ class StatusSigner:
     def __init__(self, writer: Writer) -> None:
         self._writer = writer
         self._turn = threading.Lock()
-        self._signed: tuple[Head, datetime, bytes | None] | None = None
+        self._signed: tuple[object, datetime, bytes | None] | None = None
+        self._history = _RememberedCommits()
 
     def find_status(self) -> tuple[Head | None, bytes | None]:
         """Return the head and its status file; there is none before witnesses have seen a status entry."""
@@ -45,12 +49,13 @@ class StatusSigner:
             # A fresh date on a log that was set back would hide the revocations that it has lost.
             if refusal := self._writer.find_reason_not_to_sign():
                 raise refusal
-            at = self._date_for(head)
+            at, state = self._date_for(head), head.state
+            news = state.policy.digest, state.ledger.head, state.witnessing.proving
             if self._signed is not None:
-                signed_head, signed_at, status = self._signed
-                if signed_head.checkpoint == head.checkpoint and abs(at - signed_at) < SIGNED_ANEW_AFTER:
+                signed_news, signed_at, status = self._signed
+                if signed_news == news and abs(at - signed_at) < SIGNED_ANEW_AFTER:
                     return head, status
-            self._signed = head, at, self._sign(head, at)
+            self._signed = news, at, self._sign(head, at)
             return head, self._signed[2]
 
     def _date_for(self, head: Head) -> datetime:
@@ -61,9 +66,30 @@ class StatusSigner:
 
     def _sign(self, head: Head, at: datetime) -> bytes | None:
         with self._writer.storage.reading(head.state.size) as transaction:
-            found = make_status(head.state, transaction, partial(prove, transaction), at=at)
+            self._history.move_to(transaction, head.state.first)
+            found = make_status(head.state, self._history, partial(prove, transaction), at=at)
         if found is None:
             return None
         signed, status = found
         key = self._writer.keys.key_for(head.state.policy.log)
         return write_file(StatusFile(signed=signed, status=sign_payload(write_payload(status), key)))
+
+
+class _RememberedCommits:
+    """A history that reads each commit once: a status lists those of all years."""
+
+    def __init__(self) -> None:
+        self._commits: list[Logged] = []
+        self._first = self._size = 0
+
+    def move_to(self, transaction: Transaction, first: int) -> None:
+        if first != self._first or transaction.size < self._size:
+            self._commits, self._first, self._size = [], first, 0
+        found = transaction.find(labels.COMMITS, newest=transaction.size - self._size)
+        self._commits += (each for each in found if each.position >= self._size)
+        self._transaction, self._size = transaction, transaction.size
+
+    def find(self, label: str, *, newest: int | None = None, before: int | None = None) -> Sequence[Logged]:
+        if label != labels.COMMITS or newest is not None:
+            return self._transaction.find(label, newest=newest, before=before)
+        return [each for each in self._commits if before is None or each.position < before]

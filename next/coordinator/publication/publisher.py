@@ -19,6 +19,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import Refusal
 from quorumseal.rules.cases import load_case
 from quorumseal.rules.publication import bundle_name, witnessed_since
+from quorumseal.rules.witnessing import Witnessing
 from quorumseal.wire.link import Published
 
 MAX_DELIVERY_WAIT_SECONDS: Final = 2.0
@@ -75,14 +76,20 @@ class Delivery:
         self._writer, self._statuses, self._folder = writer, statuses, folder
         self.worker = Worker(f"publisher to {folder.path}", self._work)
         self.obstacle: ExplainedError | None = None
+        self._witnessing: Witnessing | None = None
         self._reached = 0
         self._moved = threading.Condition()
 
-    def wake(self, _: Head) -> None:
-        self.worker.wake()
+    def wake(self, head: Head) -> None:
+        """Most entries are decisions, which change nothing that is published."""
+        if (witnessing := head.state.witnessing) != self._witnessing:
+            self._witnessing = witnessing
+            self.worker.wake()
 
     def find_place(self, head: Head, name: str, bundle: bytes, *, until: float) -> str | None:
         """Return the path of a bundle, or of the status, if it is there by then."""
+        if self._reached < head.state.size:
+            self.worker.wake()
         with self._moved:
             self._moved.wait_for(
                 lambda: self._reached >= head.state.size or self.obstacle, until - time.monotonic()

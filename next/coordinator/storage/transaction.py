@@ -5,6 +5,7 @@ Writes wait in memory until the end.  So a piece of work can be taken back witho
 a batch costs the same few statements whatever its size.
 """
 
+from bisect import bisect_left
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from hashlib import sha256
@@ -16,19 +17,18 @@ from sqlalchemy.dialects import postgresql, sqlite
 
 from coordinator.storage import tables
 from coordinator.storage.failures import LostRaceError
+from coordinator.storage.label_cache import LabelCache
 from coordinator.storage.tables import attachments, entries, finished_logs, head, papers
 from quorumseal.kernel.entries import read_entry
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.history import Logged
 from quorumseal.value import Value
 
-_FIND: Final = (
-    select(entries.c.position, entries.c.data)
-    .join_from(tables.labels, entries, tables.labels.c.position == entries.c.position)
-    .where(tables.labels.c.label == bindparam("label"), tables.labels.c.position < bindparam("before"))
-    .order_by(tables.labels.c.position.desc())
-    .limit(bindparam("newest"))
-)
+# As text, since each statement asks it several times: building it costs more than answering it.
+_FIND: Final = """
+    SELECT position, data FROM (
+        SELECT position FROM labels WHERE label = ? AND position < ? ORDER BY position DESC LIMIT ?
+    ) AS found JOIN entries USING (position) ORDER BY position DESC"""
 _NODES: Final = select(entries.c.position, entries.c.nodes).where(
     entries.c.position.in_(bindparam("positions"))
 )
@@ -60,6 +60,9 @@ class Transaction:
         """How many entries are stored; those that were only added do not count."""
         self.added: list[Logged] = []
         """They wait for ``write_entries``."""
+        self.cache: LabelCache | None = None
+        """Whoever sets one drops it unless this transaction is committed."""
+        self._find = _FIND if connection.dialect.name == "sqlite" else _FIND.replace("?", "%s")
         self._labels: dict[int, frozenset[str]] = {}
         self._labelled: dict[str, list[Logged]] = {}
         self._attachments: dict[str, Attachment] = {}
@@ -84,9 +87,17 @@ class Transaction:
         found = [each for each in self._labelled.get(label, ()) if each.position < end]
         if len(found) >= most:
             return found[len(found) - most :]
-        asked = {"label": _key_of(label), "before": min(end, self.size), "newest": most - len(found)}
-        rows = self.connection.execute(_FIND, asked).all()
-        return [*(Logged(position=row.position, entry=read_entry(row.data)) for row in rows[::-1]), *found]
+        return [*self._find_stored(label, most - len(found), min(end, self.size)), *found]
+
+    def _find_stored(self, label: str, most: int, before: int) -> Sequence[Logged]:
+        if self.cache is not None and (cached := self.cache.find(label)) is not None:
+            end = bisect_left(cached, before, key=lambda each: each.position)
+            return cached[max(0, end - most) : end]
+        rows = self.connection.exec_driver_sql(self._find, (_key_of(label), before, most)).all()
+        found = [Logged(position=position, entry=read_entry(data)) for position, data in rows[::-1]]
+        if self.cache is not None and before == self.size and len(found) < most:
+            self.cache.keep(label, found)
+        return found
 
     def add(self, logged: Logged, labels: Iterable[str]) -> None:
         if logged.position != self.size + len(self.added):
@@ -139,6 +150,8 @@ class Transaction:
             for label in self._labels.pop(logged.position):
                 label_rows.append({"label": _key_of(label), "position": logged.position})
                 self._labelled[label].pop(0)
+                if self.cache is not None:
+                    self.cache.add(label, logged)
         self._labelled = {label: left for label, left in self._labelled.items() if left}
         if rows:
             self.connection.execute(_INSERT_ENTRIES, rows)

@@ -34,11 +34,11 @@ class OpenBatch:
         transaction: Transaction,
         head: Head | None,
         keys: LogKeys,
-        check_may_append: Callable[[bool], None],
+        check_may_append: Callable[[str | None], None],
         *,
         at: datetime,
     ) -> None:
-        """``check_may_append`` is told whether the entries begin a log."""
+        """``check_may_append`` is told the origin where entries begin a next log."""
         self._transaction, self._head, self._keys, self._at = transaction, head, keys, at
         self._check_may_append = check_may_append
         self.state = None if head is None else head.state
@@ -73,9 +73,9 @@ class OpenBatch:
 
     def _take(self, state: LogState) -> None:
         before, origin = self.state, state.policy.log.origin
-        begins_log = before is None or before.first != state.first
+        begins_log = before is not None and before.first != state.first
         if before is not None and begins_log and state.first != before.size:
             raise ValueError("work that begins a log writes nothing into the one before")
-        self._check_may_append(before is not None and begins_log)
+        self._check_may_append(origin if begins_log else None)
         self._keys.key_for(state.policy.log)
         self.state = self._ends[origin] = state

@@ -23,13 +23,15 @@ from coordinator.process.clock import LogClock
 from coordinator.process.metrics import COMMIT_SECONDS
 from coordinator.process.running_log import log_fields
 from coordinator.process.threads import BatchQueue, shutting_down
-from coordinator.storage.failures import CannotWriteError, LostRaceError, StandbyError, StorageFailedError
+from coordinator.storage.failures import CannotWriteError, LostRaceError, StandbyError
+from coordinator.storage.label_cache import LabelCache
 from coordinator.storage.storage import Storage
 from coordinator.storage.transaction import Transaction
 from coordinator.storage.writer_session import open_session
 from coordinator.writer.batch import Batch as Batch
 from coordinator.writer.batch import OpenBatch
 from coordinator.writer.log_keys import LogKeys
+from coordinator.writer.timetable import Timetable
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.refusal import Refusal
@@ -78,6 +80,7 @@ class Writer:
         self._queue: BatchQueue[_Work, object] = BatchQueue(MAX_QUEUED_WORKS)
         self._watchers: list[Callable[[Head], None]] = []
         self._afterwards: list[_Work] = []
+        self._timetable, self._cache = Timetable(), LabelCache()
         self._has_taken_over = False
         self._is_head_known = False
         """After an error, nobody knows what was stored."""
@@ -189,8 +192,9 @@ class Writer:
                 self._session.compare_clocks()
                 if self._outage is not None:
                     self.storage.engines.check_room()
+                    self._commit(())
                     self._outage = None
-            except (StorageFailedError, StandbyError) as refusal:
+            except (ExplainedError, LostRaceError) as refusal:
                 self._record_failure(refusal)
         else:
             self._take_over()
@@ -203,6 +207,7 @@ class Writer:
         self._has_taken_over = self._is_head_known = False
         try:
             if self._session.is_writer or self._session.try_lock():
+                self._rewinds.mark.load()  # the last writer may have run in this folder
                 self._commit(())
                 self._has_taken_over = True
                 _log.info("this coordinator writes from now on")
@@ -242,7 +247,7 @@ class Writer:
         with self.storage.writing_in(self._session.begin()) as transaction:
             if not self._is_head_known or transaction.size != (self.head.state.size if self.head else 0):
                 self._load(transaction)
-            self._has_begun = True
+            self._has_begun, transaction.cache = True, self._cache
             self._rewinds.settle(transaction, self.head)
             outcomes, batch = self._decide(transaction, works)
             added = [each.entry.data for each in transaction.added]
@@ -256,7 +261,8 @@ class Writer:
             self.counters.commit_seconds += time.monotonic() - began
             self.counters.batches += 1
             self.counters.entries += len(added)
-            self._is_head_known = self._rewinds.refusal is None  # a new log has ended the old one's troubles
+            if self.head is not None and self.head.state.first != head.state.first:
+                self._rewinds.forget_last_log()
             self._outage = None
             self._announce(head, added)
         return outcomes
@@ -268,7 +274,8 @@ class Writer:
         # A wrong clock must not even refuse: an agent would give up a statement that it calls late.
         if refusal := self.clock.find_refusal(newest):
             return [refusal] * len(works), batch
-        batch.run(lambda each: each.step.settle())
+        if batch.state is not None and self._timetable.is_due(batch.state, at=at):
+            batch.run(lambda each: each.step.settle())
         outcomes, end = list[object](), time.monotonic() + MAX_BATCH_SECONDS
         for work in works:
             outcomes.append(batch.run(work))
@@ -278,12 +285,15 @@ class Writer:
             batch.run(work)
         return outcomes, batch
 
-    def _check_may_append(self, begins_next_log: bool) -> None:
-        if refusal := (None if begins_next_log else self._find_trouble_of_log()) or self.clock.find_doubt():
+    def _check_may_append(self, next_origin: str | None) -> None:
+        trouble = (
+            self._rewinds.find_reason_not_to_begin(next_origin) if next_origin else self._find_trouble_of_log()
+        )
+        if refusal := trouble or self.clock.find_doubt():
             raise refusal
 
     def _load(self, transaction: Transaction) -> None:
-        head = load_head(transaction)
+        head, self._cache = load_head(transaction), LabelCache()
         self._rewinds.examine(transaction, head)
         if head is not None:
             if self.keys.find_refusal(head.state.policy.log):

@@ -49,7 +49,9 @@ class Desk(Office):
         self.failures: list[Exception] = []
         self._writers: list[Writer] = []
         self.writer = self.start()
-        self.writer.run(lambda batch: batch.step.adopt(founding(**changes))).result()
+        if error := self.writer.run(lambda batch: batch.step.adopt(founding(**changes))).exception():
+            self.stop()
+            raise error
 
     def start(self, *, agreed: bool = True, has_mark: bool = True) -> Writer:
         """Start one more coordinator."""
@@ -123,3 +125,11 @@ class _DeskClock(LogClock):
 
     def compare_with_database(self, _: object) -> None:
         super().compare_with_database(lambda: self.desk.now)
+
+
+@pytest.fixture
+def desk(database_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Desk]:
+    monkeypatch.setattr("coordinator.writer.writer._TICK_SECONDS", 0.05)
+    made = Desk(database_url, tmp_path)
+    yield made
+    made.stop()

@@ -1,0 +1,94 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A backup is whole or refused, and a restore destroys nothing."""
+
+import sqlite3
+from collections.abc import Callable
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from coordinator.log.backup import examine_backup, restore_backup, write_backup
+from coordinator.log.head import load_head
+from coordinator.storage.storage import Storage
+from tests.stage.desk import Desk, refuses
+
+on_sqlite = pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
+
+
+@pytest.fixture
+def backup(desk: Desk, tmp_path: Path) -> Path:
+    desk.release()
+    assert write_backup(desk.database, tmp_path / "backup", "acme") == desk.head
+    return tmp_path / "backup"
+
+
+def test_a_backup_of_either_database_is_one_file_for_its_owner_and_comes_back_as_a_file(
+    desk: Desk, backup: Path, tmp_path: Path
+) -> None:
+    assert [each.stat().st_mode & 0o777 for each in tmp_path.glob("*backup*")] == [0o600]
+    assert examine_backup(backup, None) == ("acme", desk.head)
+    assert restore_backup(str(tmp_path / "new.db"), backup, "acme") == (desk.head, None)
+    _, former = restore_backup(str(tmp_path / "new.db"), backup, "acme")
+    assert former == f"{tmp_path}/new.db.before-1"
+    with refuses("backup.unusable", "already"):
+        write_backup(desk.database, backup, "acme")
+
+
+@pytest.mark.slow
+@on_sqlite
+def test_a_backup_takes_a_log_to_postgresql(desk: Desk, backup: Path, postgresql_url: str) -> None:
+    assert restore_backup(postgresql_url, backup, "acme") == (desk.head, None)
+    assert restore_backup(postgresql_url, backup, "acme")[1] == "schema before_1 of the database"
+    with closing(Storage(postgresql_url, "acme")) as storage, storage.reading() as transaction:
+        assert load_head(transaction) == desk.head
+
+
+def test_nothing_is_restored_beneath_a_running_coordinator(desk: Desk, backup: Path) -> None:
+    with refuses("coordinator.running"):
+        restore_backup(desk.database, backup, "acme")
+    desk.release("2.0")
+
+
+@on_sqlite
+def test_a_damaged_database_is_replaced_and_another_organisations_is_not(
+    backup: Path, tmp_path: Path
+) -> None:
+    (tmp_path / "damaged.db").write_bytes(b"damaged" * 1000)
+    restore_backup(str(tmp_path / "damaged.db"), backup, "acme")
+    Storage(str(tmp_path / "zebra.db"), "zebra", create=True).close()
+    for organisation in ("acme", "zebra"):
+        with refuses("coordinator.other_organisation"):
+            restore_backup(str(tmp_path / "zebra.db"), backup, organisation)
+
+
+def change(statement: str) -> Callable[[Path], object]:
+    def harm(file: Path) -> None:
+        with closing(sqlite3.connect(file)) as connection, connection:
+            connection.execute(statement)
+
+    return harm
+
+
+@on_sqlite
+@pytest.mark.parametrize(
+    ("harm", "code"),
+    [
+        (Path.unlink, "backup.unusable"),
+        (lambda file: file.write_bytes(b""), "backup.unusable"),
+        (lambda file: file.write_bytes(file.read_bytes()[:20_000]), "backup.unusable"),
+        (change("UPDATE entries SET nodes = zeroblob(length(nodes))"), "coordinator.incomplete"),
+        (change("UPDATE head SET checkpoint = x'00'"), "coordinator.incomplete"),
+        (change("DELETE FROM labels"), "coordinator.incomplete"),
+    ],
+)
+def test_a_bad_backup_replaces_nothing(
+    desk: Desk, backup: Path, harm: Callable[[Path], object], code: str, tmp_path: Path
+) -> None:
+    desk.stop()
+    harm(backup)
+    with refuses(code):
+        restore_backup(desk.database, backup, "acme")
+    assert not [*tmp_path.glob(".*")]
+    desk.restart()
+    desk.check_stored()

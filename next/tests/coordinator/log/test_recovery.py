@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A parcel fills a database only with what the rules take and the log's key has signed."""
+
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from coordinator.log.head import load_head
+from coordinator.log.recovery import import_log, organisation_in
+from coordinator.storage.storage import Storage
+from quorumseal.rules.attachments import Attachment
+from quorumseal.value import replace
+from quorumseal.wire.link import LogPage
+from tests.stage.desk import Desk, refuses
+from tests.stage.office import Office, witnessed_log
+
+TEXT = Attachment.of(b"why", salt=bytes(16))
+
+
+@pytest.fixture
+def empty(database_url: str) -> Iterator[Storage]:
+    with closing(Storage(database_url, "acme", create=True)) as storage:
+        yield storage
+
+
+@pytest.fixture
+def source(tmp_path: Path) -> Desk:
+    """Two logs, with a release in each."""
+    desk = Desk(str(tmp_path / "source.db"), tmp_path)
+    desk.release()
+    desk.change(log=witnessed_log(origin="log.acme.example/2"))
+    desk.release("2.0")
+    return desk
+
+
+@pytest.fixture
+def pages(source: Desk) -> list[LogPage]:
+    pages = source.pages()
+    source.stop()
+    return pages
+
+
+def test_all_logs_and_attachments_come_back_and_again_changes_nothing(
+    empty: Storage, source: Desk, pages: list[LogPage], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("coordinator.log.recovery._ENTRIES_PER_WRITE", 3)
+    assert organisation_in([TEXT, *pages]) == "acme"
+    for items in (pages[:1], [*pages, TEXT], pages, pages[:1]):
+        import_log(empty, items, at=source.now)
+    with empty.reading() as transaction:
+        assert load_head(transaction) == source.head
+        assert transaction.attachments([TEXT.digest])
+
+
+def test_a_checkpoint_may_come_on_a_page_of_its_own(
+    empty: Storage, source: Desk, pages: list[LogPage]
+) -> None:
+    split = [
+        part
+        for page in pages
+        for part in (replace(page, checkpoint=b""), replace(page, start=len(page.entries), entries=()))
+    ]
+    assert import_log(empty, split, at=source.now) == source.head
+
+
+HARMS: dict[str, tuple[str, Callable[[LogPage, LogPage], list[LogPage]]]] = {
+    "nothing": ("backup.unusable", lambda _, __: []),
+    "no last checkpoint": ("backup.unusable", lambda old, new: [old, replace(new, checkpoint=b"")]),
+    "no first checkpoint": ("backup.unusable", lambda old, new: [replace(old, checkpoint=b""), new]),
+    "another log's checkpoint": ("log.proof", lambda old, new: [replace(old, checkpoint=new.checkpoint)]),
+    "cut short": ("backup.unusable", lambda old, _: [replace(old, entries=old.entries[:-1])]),
+    "no beginning": ("backup.unusable", lambda old, _: [replace(old, start=1, entries=old.entries[1:])]),
+    "a gap": ("log.ceremony", lambda old, _: [replace(old, entries=old.entries[:2] + old.entries[3:])]),
+    "two logs as one": (
+        "backup.unusable",
+        lambda old, new: [replace(old, entries=old.entries + new.entries)],
+    ),
+    "two histories": ("log.fork", lambda old, _: [old, replace(old, entries=old.entries[::-1])]),
+}
+
+
+@pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
+@pytest.mark.parametrize("harm", HARMS)
+def test_a_bad_parcel_leaves_nothing(empty: Storage, source: Office, pages: list[LogPage], harm: str) -> None:
+    code, change = HARMS[harm]
+    with refuses(code):
+        import_log(empty, [TEXT, *change(*pages)], at=source.now)
+    with empty.reading() as transaction:
+        assert (transaction.size, transaction.attachments([TEXT.digest])) == (0, {})
+
+
+def test_another_organisations_log_is_refused(source: Desk, pages: list[LogPage], tmp_path: Path) -> None:
+    with (
+        closing(Storage(str(tmp_path / "zebra.db"), "zebra", create=True)) as storage,
+        refuses("backup.unusable", "the log of acme"),
+    ):
+        import_log(storage, pages, at=source.now)

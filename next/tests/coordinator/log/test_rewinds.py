@@ -1,0 +1,142 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A database that was set back signs no second history, and comes back from a replica."""
+
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from coordinator.log.backup import restore_backup, write_backup
+from coordinator.log.recovery import import_log
+from coordinator.log.rewind_detector import find_rewind
+from coordinator.storage.location import remember_location
+from coordinator.storage.storage import Storage
+from quorumseal.proofs.log.note import Checkpoint, sign_checkpoint
+from quorumseal.wire.link import LogPage
+from tests.stage.desk import Desk, eventually, refuses
+from tests.stage.documents import DAY
+from tests.stage.keys import secret
+from tests.stage.office import witnessed_log
+
+ORIGIN = "log.acme.example/1"
+
+
+def set_back(desk: Desk, *, loses_mark: bool = False, in_place: bool = False) -> list[LogPage]:
+    """Lose a release, and return a replica that has it.  A machine's snapshot comes back in place."""
+    backup = desk.mark.with_name("backup")
+    write_backup(desk.database, backup, "acme")
+    desk.release()
+    replica = desk.pages()
+    desk.stop()
+    restore(desk, backup)
+    if loses_mark:
+        desk.mark.unlink()
+    if in_place:
+        with closing(Storage(desk.database, "acme")) as storage, storage.writing() as transaction:
+            remember_location(transaction.connection)
+    desk.restart()
+    return replica
+
+
+def restore(desk: Desk, backup: Path) -> None:
+    with closing(Storage(desk.database, "acme")) as storage:
+        eventually(lambda: not storage.coordinators())
+    restore_backup(desk.database, backup, "acme")
+
+
+def test_the_mark_stops_all_entries_until_the_lost_end_is_back(desk: Desk) -> None:
+    replica = set_back(desk, in_place=True)
+    with refuses("log.rewound", "it has 2 entries, and the high-water mark knows of 8"):
+        desk.ask(version="2.0")
+    assert "coordinator restore" in desk.writer.obstacles()[0].next_step
+    assert find_rewind(desk.writer.storage, desk.mark) is not None
+    import_log(desk.writer.storage, replica, at=desk.now)
+    desk.release("2.0")
+    desk.check_stored()
+
+
+def test_not_even_time_writes_into_a_log_that_was_set_back(desk: Desk) -> None:
+    set_back(desk)
+    desk.wait(2 * DAY)
+    assert desk.head.state.size == 2
+
+
+def test_a_member_shows_it_where_the_mark_was_lost_too_and_no_restart_forgets(desk: Desk) -> None:
+    replica = set_back(desk, loses_mark=True, in_place=True)
+    with refuses("log.rewound", "a member knows of 8"):
+        desk.writer.cosign(desk.checkpoint()).result()
+    desk.restart()
+    with refuses("log.rewound"):
+        desk.ask(version="2.0")
+    import_log(desk.writer.storage, replica, at=desk.now)
+    desk.release("2.0")
+
+
+def test_only_the_logs_own_key_can_stop_it(desk: Desk) -> None:
+    earlier = desk.cosignature("bob")
+    desk.release()
+    desk.writer.cosign(earlier).result()
+    with refuses("log.proof"):
+        desk.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 99, bytes(32)), secret("mallory"))).result()
+    desk.release("2.0")
+
+
+def test_a_second_history_ends_a_log_and_the_next_one_goes_on(desk: Desk) -> None:
+    with refuses("log.rewound", "two histories"):
+        desk.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 1, bytes(32)), secret("log"))).result()
+    with refuses("log.rewound"):
+        desk.ask()
+    desk.change(log=witnessed_log(origin="log.acme.example/2"))
+    assert not desk.writer.obstacles()
+    desk.release()
+
+
+def test_a_log_that_was_lost_whole_is_not_begun_again(desk: Desk, tmp_path: Path) -> None:
+    proposal = desk.propose(log=witnessed_log(origin="log.acme.example/2"))
+    write_backup(desk.database, tmp_path / "backup", "acme")
+    desk.adopt(proposal)
+    desk.stop()
+    restore(desk, tmp_path / "backup")
+    desk.restart()
+    with refuses("log.rewound", "lacks the log"):
+        desk.adopt(proposal)
+
+
+def test_a_restored_database_without_its_mark_waits_while_a_witness_may_know_more(desk: Desk) -> None:
+    set_back(desk, loses_mark=True)
+    desk.writer.hear("acme/bob", ORIGIN, 2)
+    desk.writer.hear("acme/carol", None, 0)
+    desk.writer.hear("acme/alice", ORIGIN, 8)
+    with refuses("log.restored", "alice"):
+        desk.ask(version="2.0")
+    desk.writer.hear("acme/alice", ORIGIN, 2)
+    desk.ask(version="2.0")
+    desk.mark.unlink()
+    desk.restart()
+    assert not desk.writer.obstacles()
+
+
+def test_a_restored_database_that_reaches_the_mark_waits_for_nobody(desk: Desk, tmp_path: Path) -> None:
+    write_backup(desk.database, tmp_path / "backup", "acme")
+    desk.stop()
+    restore(desk, tmp_path / "backup")
+    desk.restart()
+    desk.release()
+
+
+@pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
+def test_nothing_is_founded_beside_the_mark_of_a_lost_database(desk: Desk, tmp_path: Path) -> None:
+    desk.stop()
+    with refuses("log.rewound", "lacks the log"):
+        Desk(str(tmp_path / "empty.db"), tmp_path)
+
+
+def test_nothing_is_acknowledged_or_served_before_the_mark_has_it(desk: Desk) -> None:
+    desk.mark.unlink()
+    desk.mark.mkdir()
+    with refuses("coordinator.cannot_write", "high-water mark"):
+        desk.ask()
+    desk.check_stored()
+    desk.mark.rmdir()
+    eventually(lambda: desk.head.state.open)
+    assert find_rewind(desk.writer.storage, desk.mark) is None

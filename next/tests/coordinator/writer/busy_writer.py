@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A coordinator that approves releases, and prints those that are acknowledged, until it is killed."""
+
+import os
+import sys
+import time
+from functools import partial
+from itertools import count
+from pathlib import Path
+
+from coordinator.process.clock import LogClock
+from coordinator.storage.storage import Storage
+from coordinator.writer.writer import Batch, Writer
+from quorumseal.rules.notes import RequestNotes
+from tests.stage.documents import DAY, approval, request, sign, subject
+from tests.stage.keys import secret
+from tests.stage.office import ROLES, founding
+
+
+def ask(version: str, batch: Batch) -> str:
+    step = batch.step
+    if step.state is None:
+        step.adopt(founding(at=step.at))
+    assert step.state is not None
+    notes, artifacts = RequestNotes(deadline=step.at + DAY).to_json(), (subject(content=version.encode()),)
+    asked = request("rita", step.state.policy, step.at, version=version, notes=notes, artifacts=artifacts)
+    step.submit(sign(asked, "rita"))
+    for each in ("alice", "carol"):
+        step.submit(approval(each, asked, step.at, ROLES))
+    return asked.digest
+
+
+def main(database: str, folder: str) -> None:
+    clock, storage = LogClock(), Storage(database, "acme", create=True)
+    clock.record_agreement()
+    writer = Writer(storage, lambda: [secret("log")], clock=clock, high_water_mark=Path(folder, "mark"))
+    writer.start()
+    for number in count():
+        for answer in [writer.run(partial(ask, f"{os.getpid()}.{number}.{each}")) for each in range(4)]:
+            if answer.exception() is None:
+                os.write(1, f"{answer.result()}\n".encode())
+            else:
+                assert getattr(answer.exception(), "code", "").startswith("coordinator."), answer.exception()
+                time.sleep(0.01)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

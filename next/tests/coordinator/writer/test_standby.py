@@ -1,0 +1,145 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Of several coordinators one writes, and no kill loses or doubles what was acknowledged."""
+
+import os
+import random
+import signal
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+from coordinator.log.head import load_head
+from coordinator.log.rewind_detector import find_rewind
+from coordinator.process.clock import LogClock
+from coordinator.storage.storage import Storage
+from coordinator.writer.writer import Writer
+from tests.stage.desk import Desk, eventually, refuses
+
+pytestmark = pytest.mark.slow
+on_postgresql = pytest.mark.parametrize("database_url", ["postgresql"], indirect=True)
+
+
+@contextmanager
+def busy_writer(database: str, folder: Path) -> Iterator["subprocess.Popen[str]"]:
+    command = [sys.executable, "-m", "tests.coordinator.writer.busy_writer", database, str(folder)]
+    with subprocess.Popen(
+        command, stdout=subprocess.PIPE, text=True, cwd=Path(__file__).parents[3]
+    ) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
+def test_a_file_has_one_coordinator(desk: Desk) -> None:
+    with refuses("coordinator.running"):
+        desk.start()
+    desk.release()
+
+
+@on_postgresql
+def test_a_standby_takes_no_work_until_the_writer_has_gone(desk: Desk) -> None:
+    standby, asked = desk.start(has_mark=False), desk.ask()
+    with refuses("coordinator.standby"):
+        standby.run(lambda _: None).result()
+    assert [each.writes for each in standby.storage.coordinators()] == [True, False]
+    desk.writer.close()
+    eventually(lambda: standby.is_serving)
+    desk.writer = standby
+    desk.approve(asked)
+    desk.check_stored()
+
+
+@on_postgresql
+def test_a_writer_whose_session_ends_in_a_batch_acknowledges_nothing_and_comes_back(desk: Desk) -> None:
+    ending = "SELECT pg_terminate_backend(pg_backend_pid())"
+    with refuses("coordinator.cannot_write"):
+        desk.writer.run(lambda batch: batch.transaction.connection.exec_driver_sql(ending)).result()
+    eventually(lambda: desk.writer.is_serving)
+    desk.release()
+    desk.check_stored()
+
+
+@on_postgresql
+def test_a_writer_does_not_wait_for_ever_for_a_database_that_is_silent(
+    desk: Desk, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("coordinator.storage.writer_session.GIVE_UP_SECONDS", 0.5)
+    silence = "SET client_connection_check_interval = 100", "SELECT pg_sleep(1000)"
+    with refuses("coordinator.cannot_write"):
+        desk.writer.run(lambda batch: [*map(batch.transaction.connection.exec_driver_sql, silence)]).result()
+    monkeypatch.setattr("coordinator.storage.writer_session.GIVE_UP_SECONDS", 8)
+    eventually(lambda: desk.writer.is_serving)
+
+
+@on_postgresql
+def test_a_session_that_locks_the_log_is_named(desk: Desk) -> None:
+    with desk.writer.storage.engines.writing() as connection:
+        connection.exec_driver_sql("SET idle_in_transaction_session_timeout = 0; LOCK TABLE head")
+        (obstacle,) = eventually(desk.writer.obstacles)
+        assert "pg_terminate_backend" in obstacle.next_step
+    eventually(lambda: not desk.writer.obstacles())
+    desk.release()
+
+
+def test_a_standby_whose_clock_is_right_takes_over_from_a_writer_whose_clock_is_wrong(
+    postgresql_url: str,
+) -> None:
+    with closing(Storage(postgresql_url, "acme", create=True)) as storage:
+        wrong = Writer(storage, list, clock=LogClock(lambda: LogClock().now() + timedelta(hours=1)))
+        with closing(wrong), closing(Writer(storage, list, clock=LogClock())) as right:
+            wrong.start()
+            assert wrong.is_serving
+            right.start()
+            eventually(lambda: right.is_serving)
+            assert not wrong.is_serving
+
+
+def test_no_kill_loses_or_doubles_what_was_acknowledged(
+    database_url: str, tmp_path: Path, count: Callable[..., int]
+) -> None:
+    acknowledged, chance = list[str](), random.Random(1)
+    for _ in range(count(3, deep=100)):
+        with busy_writer(database_url, tmp_path) as process:
+            assert process.stdout is not None
+            acknowledged += [process.stdout.readline() for _ in range(chance.randrange(1, 30))]
+            process.kill()
+            acknowledged += process.stdout
+    check_kept(database_url, tmp_path, acknowledged)
+
+
+def test_a_frozen_writer_is_replaced_and_writes_nothing_when_it_thaws(
+    postgresql_url: str, tmp_path: Path
+) -> None:
+    (tmp_path / "second").mkdir()
+    with busy_writer(postgresql_url, tmp_path) as first:
+        assert first.stdout is not None
+        acknowledged = [first.stdout.readline()]
+        os.kill(first.pid, signal.SIGSTOP)
+        with busy_writer(postgresql_url, tmp_path / "second") as second:
+            assert second.stdout is not None
+            acknowledged.append(second.stdout.readline())
+            os.kill(first.pid, signal.SIGCONT)
+            acknowledged += [second.stdout.readline() for _ in range(50)]
+            for process in (first, second):
+                process.kill()
+            acknowledged += [*first.stdout, *second.stdout]
+    check_kept(postgresql_url, tmp_path, acknowledged)
+    check_kept(postgresql_url, tmp_path / "second", acknowledged)
+
+
+def check_kept(database: str, folder: Path, acknowledged: list[str]) -> None:
+    with closing(Storage(database, "acme")) as storage:
+        assert find_rewind(storage, folder / "mark") is None
+        with storage.reading() as transaction:
+            head = load_head(transaction)
+            assert head is not None
+            logged = [each.entry.ceremony for each in transaction.find("releases")]
+    assert len({*logged}) == len(logged)
+    assert {line.strip() for line in acknowledged} <= {*logged}
