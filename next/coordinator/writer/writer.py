@@ -287,7 +287,9 @@ class Writer:
 
     def _check_may_append(self, next_origin: str | None) -> None:
         trouble = (
-            self._rewinds.find_reason_not_to_begin(next_origin) if next_origin else self._find_trouble_of_log()
+            self._rewinds.find_reason_not_to_begin(next_origin)
+            if next_origin
+            else self._find_trouble_of_log()
         )
         if refusal := trouble or self.clock.find_doubt():
             raise refusal

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A parcel fills a database only with what the rules take and the log's key has signed."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from pathlib import Path
 
@@ -13,6 +13,7 @@ from coordinator.storage.storage import Storage
 from quorumseal.rules.attachments import Attachment
 from quorumseal.value import replace
 from quorumseal.wire.link import LogPage
+from quorumseal.wire.parcels import Item
 from tests.stage.desk import Desk, refuses
 from tests.stage.office import Office, witnessed_log
 
@@ -47,7 +48,8 @@ def test_all_logs_and_attachments_come_back_and_again_changes_nothing(
 ) -> None:
     monkeypatch.setattr("coordinator.log.recovery._ENTRIES_PER_WRITE", 3)
     assert organisation_in([TEXT, *pages]) == "acme"
-    for items in (pages[:1], [*pages, TEXT], pages, pages[:1]):
+    parcels: list[Sequence[Item]] = [pages[:1], [*pages, TEXT], pages, pages[:1]]
+    for items in parcels:
         import_log(empty, items, at=source.now)
     with empty.reading() as transaction:
         assert load_head(transaction) == source.head

@@ -48,7 +48,7 @@ def test_the_mark_stops_all_entries_until_the_lost_end_is_back(desk: Desk) -> No
     replica = set_back(desk, in_place=True)
     with refuses("log.rewound", "it has 2 entries, and the high-water mark knows of 8"):
         desk.ask(version="2.0")
-    assert "coordinator restore" in desk.writer.obstacles()[0].next_step
+    assert "coordinator restore" in desk.writer.obstacles()[0].command
     assert find_rewind(desk.writer.storage, desk.mark) is not None
     import_log(desk.writer.storage, replica, at=desk.now)
     desk.release("2.0")

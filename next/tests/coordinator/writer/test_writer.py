@@ -202,8 +202,9 @@ def test_without_its_key_a_log_is_only_read_until_the_next_one_begins(desk: Desk
 def test_one_batch_may_end_a_log_and_begin_the_next(desk: Desk) -> None:
     asked, proposal = desk.draft(), desk.propose(log=witnessed_log(origin="log.acme.example/2"))
     with one_batch(desk):
-        answers = [send(desk, asked), desk.writer.run(lambda batch: batch.step.adopt(proposal))]
-    assert not any(each.exception() for each in answers)
+        last_of_old = send(desk, asked)
+        first_of_new = desk.writer.run(lambda batch: batch.step.adopt(proposal))
+    assert (last_of_old.exception(), first_of_new.exception()) == (None, None)
     Office.submit(desk, sign(asked, "rita"))
     last = desk.checkpoint()
     Office.adopt(desk, proposal)
