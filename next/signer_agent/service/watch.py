@@ -5,8 +5,6 @@ import time
 from contextlib import suppress
 from typing import Final
 
-from quorumseal.terminal.verdict_line import Viewer, next_commands, request_line, verdict_line
-
 from quorumseal.kernel.entries import read_entry
 from quorumseal.kernel.policy import Action
 from quorumseal.record.marks import Mark
@@ -16,6 +14,7 @@ from quorumseal.rules.cases import Case
 from quorumseal.rules.proposals import awaited_signers
 from quorumseal.rules.state import case_of
 from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.verdict_line import Viewer, next_commands, request_line, verdict_line
 from signer_agent.agent import Agent
 
 MAX_TOLD_ENTRIES: Final = 1000

@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+from collections.abc import Callable
+from datetime import UTC, datetime
+from io import StringIO
+from pathlib import Path
+
+import pytest
+
+from quorumseal.kernel.statements import Request
+from quorumseal.terminal.screen import Screen
+from quorumseal.value import replace
+from signer_agent.service import machine
+from signer_agent.service.machine import MatchingMachine
+from tests.stage.agents import Laptops, open_laptops
+from tests.stage.documents import ARTIFACT, GOOD, names, need, rule, signer
+from tests.stage.office import ASKERS, POLICY, QUORUM, Office
+
+BUILT = (need("engineering"), need("builders"))
+
+
+def approves(
+    folder: Path,
+    ask: Callable[[Office], Request],
+    *,
+    builds: tuple[bytes | None, ...] = (GOOD,),
+    is_machine: bool = True,
+    checks: str = "",
+) -> bool:
+    """Whether the signer ci approves, after one look at each of its builds."""
+    rules = (
+        rule(
+            "release",
+            (need("engineering"), need("builders", 1, checks)),
+            "engineering",
+            waivable=names("scan"),
+        ),
+        rule("revoke", BUILT, "engineering"),
+        rule("break-glass", QUORUM, ASKERS),
+    )
+    signers = (*POLICY.signers[:-1], signer("ci", "builders", machine=is_machine))
+    with open_laptops(folder, rules=rules, signers=signers) as laptops:
+        asked, home = ask(laptops.office), laptops.home("ci")
+        home.write_settings(replace(home.read_settings(), artifacts=home.folder, approve_matching=True))
+        laptops.office.now = datetime.now(UTC)
+        approver = MatchingMachine(Screen(StringIO()))
+        for build in builds:
+            if build is not None:
+                (home.folder / ARTIFACT).write_bytes(build)
+            approver.approve_matching(laptops.synced("ci"))
+        return has_decided(laptops, asked)
+
+
+def has_decided(laptops: Laptops, asked: Request) -> bool:
+    return any(each.decision.signer == "ci" for each in laptops.office.case(asked).ceremony.decisions)
+
+
+def release(office: Office) -> Request:
+    return office.ask("bob")
+
+
+def revocation(office: Office) -> Request:
+    office.approve(office.approve(release(office), "alice"), "ci", "builders")
+    return office.ask("bob", "revoke")
+
+
+def ratification(office: Office) -> Request:
+    office.release(action="break-glass")
+    return release(office)
+
+
+@pytest.mark.parametrize(
+    ("builds", "is_approved"),
+    [((GOOD,), True), ((b"evil",), False), ((None,), False), ((None, GOOD, GOOD), True)],
+)
+def test_a_machine_approves_only_the_bytes_in_its_own_folder(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, builds: tuple[bytes | None, ...], is_approved: bool
+) -> None:
+    monkeypatch.setattr(machine, "MIN_PAUSE_SECONDS", 0)
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / ARTIFACT).write_bytes(GOOD)
+    assert approves(tmp_path, release, builds=builds) == is_approved
+
+
+@pytest.mark.parametrize(
+    "ask", [revocation, ratification, lambda office: office.ask("bob", waivers=names("scan"))]
+)
+def test_it_leaves_all_that_is_not_plain_to_people(tmp_path: Path, ask: Callable[[Office], Request]) -> None:
+    assert not approves(tmp_path, ask)
+
+
+def test_it_states_no_check_that_it_has_not_made(tmp_path: Path) -> None:
+    assert not approves(tmp_path, release, checks="scan")
+
+
+def test_a_persons_agent_never_approves_by_itself(tmp_path: Path) -> None:
+    assert not approves(tmp_path, release, is_machine=False)

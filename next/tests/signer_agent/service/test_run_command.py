@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``agent run`` as a process, with a real coordinator."""
+
+import subprocess
+
+import pytest
+
+from tests.stage.team import Team
+
+
+def read_until(process: subprocess.Popen[str], words: str) -> None:
+    assert process.stdout is not None
+    assert any(words in line for line in process.stdout)
+
+
+@pytest.mark.slow
+def test_it_needs_no_signing_key_outlasts_an_outage_and_ends_on_sigterm(team: Team) -> None:
+    team.found()
+    for file in (team.machine("carol") / ".quorumseal").glob("*.key"):
+        if file.name != "agent.key":
+            file.unlink()
+    running = team.spawn("carol", "agent run", stderr=subprocess.STDOUT)
+    read_until(running, "follows the log")
+    assert team.run("carol", "agent run", ends=3).code == "agent.running"
+
+    team.stop()
+    read_until(running, "[coordinator.unreachable]")
+    team.serve()
+    team.run("alice", f"start widget@1.0 {team.build('1.0')} --yes")
+    read_until(running, "quorumseal approve widget@1.0")
+    assert team.run("carol", "agent run --once --json").json == {"done": True, "waiting": ["widget@1.0"]}
+    running.terminate()
+    team.finish(running)
