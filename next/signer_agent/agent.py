@@ -12,7 +12,7 @@ from typing import Final, Self
 from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.signers import Key
-from quorumseal.kernel.statements import Rejection, Statement
+from quorumseal.kernel.statements import Rejection
 from quorumseal.kernel.trust import Trust
 from quorumseal.keys.sources import open_plain_key, read_public_key, unlock_key
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -23,7 +23,6 @@ from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.cases import cases_of
 from quorumseal.rules.history import History
-from quorumseal.rules.notes import Block
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import time_text
@@ -34,7 +33,7 @@ from signer_agent.parcel_link import ParcelLink
 from signer_agent.replica import troubles
 from signer_agent.replica.attachments import all_attachments, fetch_attachments, find_attachments
 from signer_agent.replica.database import ReplicaFile
-from signer_agent.replica.intake import Membership, read_log
+from signer_agent.replica.intake import Affiliation, read_log
 from signer_agent.replica.journal import Journal, KeptStatement
 from signer_agent.replica.replica import Replica
 from signer_agent.replica.witness import cosign_head
@@ -125,7 +124,7 @@ class Agent:
         except Refusal as refusal:
             if refusal.code.startswith(("usage.", "parcel.", "home.unconfirmed")) or self._refresh() is None:
                 raise
-            self.stale = troubles.explain(refusal)
+            self.stale = troubles.explain(refusal, self.home.option)
         self.warn(f"{self.stale.reason}. {self.stale.next_step} {self.stale.command}".rstrip())
         self.warn(f"This machine knows the log only up to {time_text(self.state.ledger.at)}.")
         self.journal.warn_of_unarrived(self.state)
@@ -141,7 +140,7 @@ class Agent:
         if self._refresh() is not had and had is not None:
             wait_seconds = 0  # another process has read what the caller waits for
         try:
-            read_log(self.replica, self.link, self._membership(), wait_seconds)
+            read_log(self.replica, self.link, self._affiliation(), wait_seconds)
         except ExplainedError as refusal:
             if self.is_air_gapped and refusal.code == "log.behind":
                 return  # a parcel is always from the past
@@ -153,14 +152,14 @@ class Agent:
 
     def _refresh(self) -> LogState | None:
         state = self.replica.refresh()
-        if state is not None and not self._membership().fits(state):
+        if state is not None and not self._affiliation().fits(state):
             self.replica.forget_state()
             raise troubles.foreign_replica(self.home)
         return state
 
-    def _membership(self) -> Membership:
+    def _affiliation(self) -> Affiliation:
         trust = self.home.read_trust()
-        return Membership(organisation=self.settings.organisation, pinned=trust.root if trust else None)
+        return Affiliation(organisation=self.settings.organisation, pinned=trust.root if trust else None)
 
     def _cosign(self) -> None:
         note = cosign_head(self.replica, self._agent_key, at=datetime.now(UTC))
@@ -173,7 +172,8 @@ class Agent:
         except Refusal as refusal:
             if self.replica.is_forked:
                 raise
-            self.warn(f"Your agent's cosignature may not have arrived. {troubles.explain(refusal).reason}.")
+            reason = troubles.explain(refusal, self.home.option).reason
+            self.warn(f"Your agent's cosignature may not have arrived. {reason}.")
 
     def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         """Return those that the replica has, or can get."""
@@ -213,27 +213,19 @@ class Agent:
                 return self.state
             self._read()
         except Refusal as refusal:
-            if refusal.code == "key.blocked" and self._is_blocked_by(kept.statement):
-                self.warn(
-                    "This machine may no longer read the log. Have a colleague see that the block stands."
-                )
-                return self.state
-            raise self._explain_unsent(kept, troubles.explain(refusal)) from None
+            raise self._explain_unsent(kept, troubles.explain(refusal, self.home.option)) from None
         if kept in self.journal.unarrived():
             raise self._explain_unsent(kept, troubles.withheld())
         self._cosign()
         return self.state
 
-    def _is_blocked_by(self, statement: Statement) -> bool:
-        return isinstance(statement, Block) and self._agent_key.public.id in statement.keys
-
     def _explain_unsent(self, kept: KeptStatement, refusal: ExplainedError) -> ExplainedError:
         if kept in self.journal.unarrived():
-            refusal.lead = f"Your {self.journal.describe(kept)} has not arrived"
+            refusal.lead = f"Your {self.journal.describe(kept)} may not have arrived"
             refusal.warnings = (f"It is kept, and your next command sends it: {self.home.command('list')}",)
             if isinstance(kept.statement, Rejection):
                 refusal.warnings = (
-                    "Your no does NOT count. Tell your colleagues yourself.",
+                    "Do NOT rely on your no. Tell your colleagues yourself.",
                     *refusal.warnings,
                 )
         return refusal

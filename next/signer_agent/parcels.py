@@ -21,7 +21,7 @@ from signer_agent.replica.journal import describe_statement
 from signer_agent.replica.troubles import withheld
 
 
-class Delivery(Value):
+class DeliveredItem(Value):
     """What became of one item."""
 
     what: str
@@ -52,7 +52,7 @@ def write_copy(agent: Agent, path: str) -> None:
     write_parcel(path, chain(agent.copy() if state else (), pending))
 
 
-def deliver_parcel(agent: Agent, path: str) -> list[Delivery]:
+def deliver_parcel(agent: Agent, path: str) -> list[DeliveredItem]:
     """Send what an air-gapped signer wrote with ``--out``.  Doing so again is harmless."""
     sync = agent.read_unconfirmed if _is_founding(agent) else agent.sync
     sync()
@@ -96,16 +96,18 @@ def _send(
     return None
 
 
-def _judge(agent: Agent, item: SignedItem | Cosigned | Proposal, refusal: Refusal | None) -> Delivery:
+def _judge(agent: Agent, item: SignedItem | Cosigned | Proposal, refusal: Refusal | None) -> DeliveredItem:
     if not isinstance(item, SignedItem):
-        return Delivery(what="a cosignature" if isinstance(item, Cosigned) else "a proposal", refusal=refusal)
+        return DeliveredItem(
+            what="a cosignature" if isinstance(item, Cosigned) else "a proposal", refusal=refusal
+        )
     if item.is_enrolment:
-        return Delivery(what="a new key", refusal=refusal)
+        return DeliveredItem(what="a new key", refusal=refusal)
     try:
         statement = read_statement(item.envelope.payload)
     except Refusal as unreadable:
-        return Delivery(what="a statement", refusal=unreadable)
+        return DeliveredItem(what="a statement", refusal=unreadable)
     what = f"{statement.signer}'s {describe_statement(statement, agent.history)}"
     if has_arrived(item.envelope, agent.history):
-        return Delivery(what=what, statement=statement)
-    return Delivery(what=what, statement=statement, refusal=refusal or withheld())
+        return DeliveredItem(what=what, statement=statement)
+    return DeliveredItem(what=what, statement=statement, refusal=refusal or withheld())

@@ -15,7 +15,7 @@ from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.words import count_text
 from quorumseal.value import plain
 from signer_agent.agent import add_home_option, open_agent
-from signer_agent.parcels import Delivery, deliver_parcel
+from signer_agent.parcels import DeliveredItem, deliver_parcel
 from signer_agent.releases.desk import Desk
 from signer_agent.releases.release_argument import Release
 from signer_agent.replica.troubles import explain
@@ -65,7 +65,7 @@ def run(arguments: Namespace) -> int:
     return Exit.REFUSED if refused else Exit.DONE
 
 
-def _releases_of(desk: Desk, deliveries: Iterable[Delivery]) -> list[Release]:
+def _releases_of(desk: Desk, deliveries: Iterable[DeliveredItem]) -> list[Release]:
     arrived, requests = (each.statement for each in deliveries if each.refusal is None), []
     for statement in arrived:
         if isinstance(statement, Request):

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The attachments that this agent has sent or seen.  One counts only under the digest of its bytes."""
 
+import time
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from typing import Final
@@ -12,6 +13,7 @@ from signer_agent.replica.database import ReplicaFile
 
 MAX_FETCHED_BYTES: Final = 4 * MAX_ATTACHED_BYTES
 """For one question of a command, whatever a member and the coordinator have attached together."""
+MAX_FETCH_SECONDS: Final = 30.0
 _DIGESTS_AT_ONCE: Final = 50
 
 
@@ -29,8 +31,9 @@ def keep_attachments(file: ReplicaFile, attachments: Iterable[Attachment]) -> No
 def fetch_attachments(file: ReplicaFile, link: Link, digests: Collection[str]) -> dict[str, Attachment]:
     """Return and keep those that can be had.  Screens say what is missing, so nothing is refused here."""
     wanted, found, size = sorted(digests), dict[str, Attachment](), 0
+    ends_at = time.monotonic() + MAX_FETCH_SECONDS
     with suppress(Refusal):
-        while wanted and size < MAX_FETCHED_BYTES:
+        while wanted and size < MAX_FETCHED_BYTES and time.monotonic() < ends_at:
             asked, wanted = wanted[:_DIGESTS_AT_ONCE], wanted[_DIGESTS_AT_ONCE:]
             sent = link.get_attachments(asked).values()
             found |= {digest: each for each in sent if (digest := each.digest) in asked}

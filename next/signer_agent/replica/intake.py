@@ -27,7 +27,7 @@ _BEYOND_ANY_END: Final = 1 << 40
 _NOT_COVERED: Final = "sent entries that its checkpoint does not cover"
 
 
-class Membership(Value):
+class Affiliation(Value):
     """Whose log a home reads."""
 
     organisation: str
@@ -46,7 +46,7 @@ class _ForkError(Exception):
         self.origin, self.proof = origin, proof
 
 
-def read_log(replica: Replica, link: Link, membership: Membership, wait_seconds: float) -> None:
+def read_log(replica: Replica, link: Link, affiliation: Affiliation, wait_seconds: float) -> None:
     """Keep what is new; refuse a coordinator that has lost or forked what the replica has."""
     home, had = replica.file.home, replica.state
     origin, start = (had.policy.log.origin, had.ledger.tree.size) if had else (None, 0)
@@ -55,11 +55,11 @@ def read_log(replica: Replica, link: Link, membership: Membership, wait_seconds:
         # Nothing in a forked log matters any more, and its end leads to the next one.
         spool.fill(link, origin, _BEYOND_ANY_END if replica.is_forked else start, wait_seconds)
         try:
-            _take(replica, spool, membership)
+            _take(replica, spool, affiliation)
         except _ForkError as fork:
             with replica.file.writing():
                 replica.keep_fork(fork.origin, fork.proof)
-            _take(replica, spool, membership)
+            _take(replica, spool, affiliation)
     if replica.is_forked:
         raise troubles.forked(home)
     is_as_far = any(
@@ -72,12 +72,12 @@ def read_log(replica: Replica, link: Link, membership: Membership, wait_seconds:
         raise troubles.behind(home)
 
 
-def _take(replica: Replica, spool: Spool, membership: Membership) -> None:
+def _take(replica: Replica, spool: Spool, affiliation: Affiliation) -> None:
     with replica.growing() if spool.count else replica.file.reading():
         for stretch in spool.stretches:
             _keep(replica, stretch, *_find_new(replica, stretch, spool.entries(stretch)))
-        if replica.state is not None and not membership.fits(replica.state):
-            raise troubles.foreign_log(membership.organisation)
+        if replica.state is not None and not affiliation.fits(replica.state):
+            raise troubles.foreign_log(affiliation.organisation)
 
 
 def _find_new(replica: Replica, stretch: Stretch, entries: Iterator[bytes]) -> tuple[int, Iterable[bytes]]:

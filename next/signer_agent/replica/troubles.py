@@ -17,12 +17,12 @@ def is_passing(refusal: Refusal) -> bool:
     return refusal.code.startswith(_PASSING) and refusal.code != "coordinator.refused"
 
 
-def explain(refusal: Refusal) -> ExplainedError:
+def explain(refusal: Refusal, option: str = "") -> ExplainedError:
     if isinstance(refusal, ExplainedError):
         return refusal
     from quorumseal.cli.explanations import explain_to_member
 
-    return explain_to_member(refusal)
+    return explain_to_member(refusal, option)
 
 
 def withheld() -> ExplainedError:

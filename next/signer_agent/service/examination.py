@@ -18,7 +18,7 @@ from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.times import day_text
 from signer_agent.agent import Agent
 from signer_agent.home.home import Home
-from signer_agent.replica.troubles import damaged
+from signer_agent.replica.troubles import damaged, explain
 from signer_agent.replica.witness import find_witness_name
 
 RENEW_WITHIN: Final = timedelta(days=30)
@@ -39,7 +39,7 @@ def _try(part: Callable[[Agent], Iterable[Diagnosis]], agent: Agent) -> Iterator
     try:
         yield from part(agent)
     except Refusal as refusal:
-        yield refused(refusal)
+        yield refused(explain(refusal, agent.home.option))
 
 
 def _examine_files(agent: Agent) -> Iterator[Diagnosis]:

@@ -62,10 +62,8 @@ class MatchingMachine:
                 _approve(agent, case)
                 self._screen.say(Mark.PROVED, f"This machine has the same bytes, and approved {release}.")
             except Refusal as refusal:
-                reason, pause = (
-                    explain(refusal).reason,
-                    min(max(2 * pause, MIN_PAUSE_SECONDS), MAX_PAUSE_SECONDS),
-                )
+                reason = explain(refusal, agent.home.option).reason
+                pause = min(max(2 * pause, MIN_PAUSE_SECONDS), MAX_PAUSE_SECONDS)
                 if reason != why:
                     self._screen.say(Mark.WARNING, f"This machine has not approved {release}. {reason}.")
                 self._put_off[request] = time.monotonic() + pause, pause, reason

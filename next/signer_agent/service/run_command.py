@@ -93,7 +93,7 @@ def _keep_working(home: Home, screen: Screen, watch: Watch, machine: MatchingMac
                     time.sleep(max(0, began + MIN_ROUND_SECONDS - time.monotonic()))
         except Refusal as refusal:
             if refusal.code != trouble:
-                draw_refusal(explain(refusal))
+                draw_refusal(explain(refusal, home.option))
             trouble, pause = refusal.code, min(2 * pause, MAX_PAUSE_SECONDS)
             time.sleep(pause * _jitter())
 

@@ -35,7 +35,7 @@ def carried(laptops: Laptops, out: str | None = "signed") -> Agent:
 
 def deliver(laptops: Laptops) -> list[tuple[str, str | None]]:
     delivered = deliver_parcel(laptops.open("dan"), "signed")
-    return [(each.what, each.refusal and each.refusal.code) for each in delivered if each.statement]
+    return [(each.what, each.refusal.code if each.refusal else None) for each in delivered if each.statement]
 
 
 def test_an_air_gapped_signer_reads_approves_and_witnesses(laptops: Laptops) -> None:

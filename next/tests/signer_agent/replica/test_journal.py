@@ -31,7 +31,7 @@ def test_what_did_not_arrive_is_sent_by_the_next_command_with_its_attachments(la
     office, link = laptops.office, laptops.link
     asked, notes = office.ask(), DecisionNotes(reason=REASON.digest).to_json()
     dan, link.is_down = laptops.synced("dan"), True
-    with pytest.raises(ExplainedError, match=r"Your approval of widget 1\.0 has not arrived") as refused:
+    with pytest.raises(ExplainedError, match=r"Your approval of widget 1\.0 may not have arrived") as refused:
         dan.send(approval("dan", asked, office.now, ROLES, notes=notes), [REASON])
     assert refused.value.code == "coordinator.unreachable"
     link.is_down = False
@@ -70,7 +70,7 @@ def test_a_swallowed_veto_is_said_loudly_before_and_after_the_release(
     with pytest.raises(ExplainedError) as refused:
         dan.send(rejection("dan", asked, office.now, ROLES), ())
     assert refused.value.code == "log.withheld"
-    assert "does NOT count" in refused.value.warnings[0]
+    assert "Do NOT rely" in refused.value.warnings[0]
     laptops.synced("dan")
     assert "rejection of widget 1.0 is NOT in the log" in said()
 
@@ -117,3 +117,16 @@ def test_an_attachment_counts_only_under_its_own_digest_and_is_fetched_once(lapt
     assert dan.attachments([REASON.digest]) == {REASON.digest: REASON}
     link.is_down = True
     assert laptops.open("dan").attachments([REASON.digest, "sha256:other"]) == {REASON.digest: REASON}
+
+
+def test_a_refusal_of_what_is_sent_again_is_said_and_ends_it(
+    laptops: Laptops, said: Callable[[], str]
+) -> None:
+    dan, laptops.link.take = laptops.synced("dan"), refusing("coordinator.busy")
+    assert code_of(lambda: dan.send(sign(laptops.office.draft("dan"), "dan"), ())) == "coordinator.busy"
+    dan.sync()
+    assert "request for widget 1.0 is not in the log yet" in said()
+    laptops.link.take = refusing("request.too_many")
+    dan.sync()
+    assert "refused your request for widget 1.0 [request.too_many]" in said()
+    assert dan.journal.unarrived() == []
