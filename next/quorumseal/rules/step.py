@@ -128,7 +128,7 @@ class Step:
                 pending += (
                     name
                     for name, other in self._founded.open.items()
-                    if _may_overtake(case.request, other.request)
+                    if may_overtake(case.request, other.request)
                 )
             elif case and ending:
                 self._write_ending(case, EntryType.ABORT, {"ending": str(ending)})
@@ -153,7 +153,7 @@ class Step:
         self.state = advance(self._founded, entry, self.store, at=self.at)
 
 
-def _may_overtake(committed: Request, other: Request) -> bool:
+def may_overtake(committed: Request, other: Request) -> bool:
     """A plain release bears only on its own version, which spares a busy product most questions."""
     is_near = committed.action is not Action.RELEASE or committed.version.lower() == other.version.lower()
     return committed.product == other.product and is_near

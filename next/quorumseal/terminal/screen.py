@@ -102,6 +102,12 @@ def megabyte_meter(doing: str) -> Progress:
     return _meter(lambda done, _limit: f"{doing}: {done / 1e6:,.0f} MB")
 
 
+def endless_meter(doing: str) -> Callable[[int | None], None]:
+    """Return the same where nobody knows how many there are; None ends it."""
+    show = _meter(lambda done, _: f"{doing}: {done:,}")
+    return lambda done: show(0, 0) if done is None else show(done, done + 1)
+
+
 def _meter(word: Callable[[int, int], str]) -> Progress:
     if not sys.stderr.isatty() or os.environ.get("TERM") == "dumb":
         return no_progress

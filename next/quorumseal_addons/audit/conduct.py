@@ -12,7 +12,6 @@ from typing import Final
 
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
 from quorumseal.kernel.entries import Entry, EntryType, read_body
-from quorumseal.kernel.policy import Action
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Decision, Rejection, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -25,7 +24,7 @@ from quorumseal.rules.notes import request_notes
 from quorumseal.rules.proposals import must_wait
 from quorumseal.rules.state import LogState
 from quorumseal.rules.statements import read_statement
-from quorumseal.rules.step import MAX_STATUS_AGE
+from quorumseal.rules.step import MAX_STATUS_AGE, may_overtake
 from quorumseal.terminal.times import time_text
 from quorumseal.value import Value
 from quorumseal_addons.audit.words import reason_text, release_in, request_text, statement_noun
@@ -170,9 +169,7 @@ def _shaken_by(entry: Entry, before: LogState, after: LogState) -> Iterable[Case
         return after.open.values()
     if entry.type is EntryType.COMMIT:
         request = before.open[name].request
-        alike = (each for each in after.open.values() if each.request.product == request.product)
-        is_plain = request.action is Action.RELEASE
-        return [each for each in alike if not is_plain or each.request.version == request.version]
+        return [each for each in after.open.values() if may_overtake(request, each.request)]
     if entry.type is EntryType.STATEMENT and entry.previous is None:
         replaced = after.open.get(request_notes(after.open[name].request).supersedes or "")
         return [replaced] if replaced else []

@@ -95,9 +95,9 @@ def write_pack(audit: Audit, sample: Draw | None, folder: Path) -> Summary:
     _write(folder / "records.jsonl", _write_records(audit, summary.releases))
     for case in audit.committed(audit.cases(labels.COMMITS)):
         if case.is_witnessed:
-            # With the position, two bundles of one version differ, also where names know no case.
+            # Two bundles of one version have one name, and ``verify`` goes by that.
             bundle = write_file(make_bundle(case, audit.store, audit.trees.prove))
-            _write(folder / "bundles" / f"{case.chain[-1].position}-{bundle_name(case)}", [bundle.decode()])
+            _write(folder / "bundles" / str(case.chain[-1].position) / bundle_name(case), [bundle.decode()])
     for mention in audit.store.mentions():
         if mention.content is Content.EVIDENCE and mention.digest and audit.period.has(mention.at):
             audit.attachments([mention.digest])
@@ -117,7 +117,7 @@ def _write_records(audit: Audit, total: int) -> Iterator[str]:
 
 
 def _write(path: Path, pieces: Iterable[str]) -> None:
-    path.parent.mkdir(exist_ok=True)
+    path.parent.mkdir(parents=True, exist_ok=True)
     with path.open("x", encoding="utf-8", newline="") as file:
         file.writelines(pieces)
 
@@ -140,11 +140,11 @@ def find_defects(audit: Audit, folder: str) -> list[str]:
     return defects
 
 
-def _list_files(folder: Path) -> Iterator[str]:
-    """Yield all but real folders, two levels deep: a pack has no more."""
+def _list_files(folder: Path, depth: int = 2) -> Iterator[str]:
+    """Yield all but real folders, as deep as a pack goes."""
     for path in folder.iterdir():
-        if path.is_dir() and not path.is_symlink():
-            yield from (f"{path.name}/{each.name}" for each in path.iterdir())
+        if depth and path.is_dir() and not path.is_symlink():
+            yield from (f"{path.name}/{each}" for each in _list_files(path, depth - 1))
         else:
             yield path.name
 

@@ -25,6 +25,12 @@ class Period(JsonObject):
     def has(self, at: datetime) -> bool:
         return (self.since is None or self.since <= at) and (self.until is None or at < self.until)
 
+    def contains(self, other: "Period") -> bool:
+        starts_within = self.since is None or (other.since is not None and self.since <= other.since)
+        return starts_within and (
+            self.until is None or (other.until is not None and other.until <= self.until)
+        )
+
     def overlaps(self, start: datetime, end: datetime | None) -> bool:
         has_begun = self.until is None or start < self.until
         return has_begun and (self.since is None or end is None or self.since < end)

@@ -19,7 +19,7 @@ from quorumseal.rules.notes import Extension, attachments_of, decision_notes, re
 from quorumseal.rules.state import Folded, LogState, begin, count_note, fold
 from quorumseal.rules.statements import open_declaration
 from quorumseal.rules.witnessing import load_note_key
-from quorumseal.terminal.screen import count_meter
+from quorumseal.terminal.screen import endless_meter
 from quorumseal.value import Value
 from quorumseal.wire.link import LogPage
 from quorumseal.wire.parcels import ForkProof, Item
@@ -70,16 +70,12 @@ class Replay:
         """Unverified."""
         self.blocked_at: dict[str, datetime] = {}
         self.size = 0
-        for item in items:
-            match item:
-                case LogPage():
-                    self._read_page(item)
-                case Attachment():
-                    store.keep(item)
-                case ForkProof() if len(self.forks) < MAX_FORK_PROOFS:
-                    self.forks.append(item)
-                case _:
-                    pass  # what is still on its way to the log
+        self._show = endless_meter("Entries replayed")
+        try:
+            for item in items:
+                self._read_item(item)
+        finally:
+            self._show(None)
         require(self.size > 0, "log.empty")
         require(self._is_covered, "log.proof")
         self.conduct.pause(self.state)
@@ -89,15 +85,22 @@ class Replay:
         """Whether a signed checkpoint covers all entries so far."""
         return self.size == sum(each.size for each in self.logs)
 
+    def _read_item(self, item: Item) -> None:
+        match item:
+            case LogPage():
+                self._read_page(item)
+            case Attachment():
+                self.store.keep(item)
+            case ForkProof() if len(self.forks) < MAX_FORK_PROOFS:
+                self.forks.append(item)
+            case _:
+                pass  # what is still on its way to the log
+
     def _read_page(self, page: LogPage) -> None:
-        show, end = count_meter("Replaying the log"), self.size + len(page.entries)
-        try:
-            for data in page.entries:
-                show(self.size, end)
-                self._read_entry(read_entry(data))
-                self.size += 1
-        finally:
-            show(end, end)
+        for data in page.entries:
+            self._read_entry(read_entry(data))
+            self.size += 1
+            self._show(self.size)
         if page.checkpoint and self.size:
             state, log = self.state, self.state.policy.log
             keys = filter(None, [load_note_key(log.key)])

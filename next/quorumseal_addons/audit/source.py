@@ -86,12 +86,12 @@ def open_audit(source: Source, arguments: Namespace) -> Iterator[Audit]:
                 _record_trouble(audit, trouble)
         else:
             pinned = _find_pin(source, arguments)
-            period = read_manifest(source.copy).period if source.is_pack else Period()
+            packed = read_manifest(source.copy).period if source.is_pack else Period()
             period = Period(
-                since=source.period.since or period.since, until=source.period.until or period.until
+                since=source.period.since or packed.since, until=source.period.until or packed.until
             )
             replay = stack.enter_context(_replay(_read(source.copy), as_word(source.copy), pinned))
-            audit = Audit(replay, period, is_partial=not source.is_pack)
+            audit = Audit(replay, period, is_partial=not (source.is_pack and packed.contains(period)))
         judge_forks(audit, audit.replay.forks, "this copy")
         yield audit
 

@@ -1,0 +1,215 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A hostile pen writes what witnesses take, and no honest coordinator would."""
+
+from collections.abc import Callable
+from contextlib import suppress
+from random import Random
+
+import pytest
+
+from quorumseal.kernel.entries import Entry, EntryType
+from quorumseal.kernel.ledger import Adoption
+from quorumseal.kernel.statements import Request
+from quorumseal.refusal import Refusal
+from quorumseal.rules.notes import Extension, RequestNotes
+from quorumseal.rules.proposals import signed_policy_of
+from quorumseal.rules.state import advance
+from tests.audit.desk import AuditedOffice, ask, check
+from tests.stage.documents import DAY, HOUR, MINUTE, approval, rejection, sign, subject
+from tests.stage.office import ROLES
+from tests.stage.table import for_each_row
+
+
+def force_approvals(office: AuditedOffice, asked: Request, by: str = "alice carol") -> Request:
+    for label in by.split():
+        office.force(
+            "statement", approval(label, asked, office.now, ROLES, notes=office.found()).to_json(), asked
+        )
+    return asked
+
+
+def force_commit(office: AuditedOffice, asked: Request) -> None:
+    office.force("commit", None, asked)
+    office.force("status", {"head": office.state.ledger.head})
+
+
+def force_request(office: AuditedOffice, asked: Request) -> Request:
+    office.force("statement", sign(asked, asked.signer).to_json(), asked)
+    return asked
+
+
+def skip_veto_window(office: AuditedOffice) -> None:
+    force_commit(office, office.approve(office.ask("rita", "break-glass")))
+
+
+def count_late_approval(office: AuditedOffice) -> None:
+    asked = office.approve(office.ask(notes=RequestNotes(deadline=office.now + HOUR).to_json()), "alice")
+    office.now += 2 * HOUR
+    force_commit(office, force_approvals(office, asked, "carol"))
+
+
+def count_blocked_key(office: AuditedOffice) -> None:
+    office.block("dan", "alice bob")
+    force_commit(office, force_approvals(office, office.ask(), "alice dan"))
+
+
+def exceed_quota(office: AuditedOffice) -> None:
+    for version in "123":
+        office.release(version, "break-glass")
+    force_request(office, office.draft("rita", "break-glass", "4"))
+
+
+def take_other_bytes(office: AuditedOffice) -> None:
+    office.release()
+    force_request(office, office.draft(artifacts=(subject(content=b"other"),)))
+
+
+def withhold_commit(office: AuditedOffice) -> None:
+    asked = force_approvals(office, office.ask())
+    office.now += HOUR
+    force_commit(office, asked)
+
+
+def abort_despite_quorum(office: AuditedOffice) -> None:
+    office.force("abort", {"ending": "expired"}, force_approvals(office, office.ask()))
+
+
+def ignore_veto(office: AuditedOffice) -> None:
+    asked = office.ask()
+    office.force("statement", rejection("carol", asked, office.now, ROLES).to_json(), asked)
+
+
+def ignore_deadline(office: AuditedOffice) -> None:
+    office.ask()
+    office.now += 4 * DAY
+    office.force("status", {"head": office.state.ledger.head})
+
+
+def ignore_successor(office: AuditedOffice) -> None:
+    first = office.ask()
+    force_request(
+        office, office.draft(notes=RequestNotes(deadline=office.now + DAY, supersedes=first.digest).to_json())
+    )
+
+
+def ignore_rival(office: AuditedOffice) -> None:
+    office.ask("bob", artifacts=(subject(content=b"other"),))
+    force_commit(office, force_approvals(office, office.ask()))
+
+
+def park_veto(office: AuditedOffice) -> None:
+    asked = office.ask()
+    office.force("note", rejection("carol", asked, office.now, ROLES).to_json(), asked)
+
+
+def note_extension(signer: str, by: str) -> Callable[[AuditedOffice], object]:
+    def write(office: AuditedOffice) -> None:
+        asked = office.ask()
+        said = Extension(
+            signer=signer, signed_at=office.now, request=asked.digest, deadline=office.now + 5 * DAY
+        )
+        office.force("note", sign(said, by).to_json(), asked)
+
+    return write
+
+
+def hurry_policy(office: AuditedOffice) -> None:
+    office.ask()
+    proposal = office.propose()
+    body = Adoption(signed=signed_policy_of(proposal, office.state), inherited=()).to_json()
+    entry = Entry(type=EntryType.POLICY, at=office.now, policy=proposal.policy.digest, body=body)
+    office.state = advance(office.state, entry, office.store, at=office.now)
+    office.force("status", {"head": office.state.ledger.head})
+
+
+def skip_daily_status(office: AuditedOffice) -> None:
+    office.now += 2 * DAY
+    office.ask()
+    office.ask(version="2.0")
+
+
+ATTACKS = [
+    (skip_veto_window, "veto-window", "committed the break-glass of widget@1.0, though a veto was open until"),
+    (count_late_approval, "admitted committed", "carol's approval of widget@1.0, though the deadline had passed"),
+    (count_blocked_key, "admitted committed", "with an approval by a blocked key"),
+    (exceed_quota, "admitted", "the quota of break-glass was used up"),
+    (take_other_bytes, "admitted", "approved with other bytes"),
+    (withhold_commit, "withheld", "withheld the commit of widget@1.0"),
+    (abort_despite_quorum, "aborted", "as expired, though that had its quorum"),
+    (lambda o: o.force("abort", {"ending": "rejected"}, o.ask()), "aborted", "as rejected, though that was still open"),
+    (ignore_veto, "left-open", "left widget@1.0 open, though that was rejected"),
+    (ignore_deadline, "left-open", "though that was expired"),
+    (ignore_successor, "left-open", "though that was superseded"),
+    (ignore_rival, "left-open", "though that was superseded"),
+    (park_veto, "parked", "carol's rejection about widget@1.0 into a note"),
+    (note_extension("rita", by="log"), "forged", "in rita's name"),
+    (note_extension("rita", by="bob"), "forged", "in rita's name"),
+    (note_extension("bob", by="bob"), "note", "only the requester may extend"),
+    (lambda o: o.force("note", {"cosigned": "\x1b[2J"}), "note", "does not count"),
+    (hurry_policy, "policy-early", "did not let a new policy wait"),
+    (lambda o: o.force("commit", None, force_approvals(o, o.ask())), "status", "withheld a status entry"),
+    (skip_daily_status, "status", "withheld a status entry"),
+]  # fmt: skip
+
+
+@pytest.mark.slow
+@for_each_row("attack, codes, words", ATTACKS, ids=lambda row: row[2])
+def test_each_breach_of_the_coordinator_is_named(
+    attack: Callable[[AuditedOffice], object], codes: str, words: str
+) -> None:
+    attack(office := AuditedOffice())
+    answer = check(office)
+    assert (answer.exit, answer.out.startswith("✗ acme's coordinator broke its rules")) == (3, True)
+    assert words in answer.text
+    assert [each["code"] for each in ask(office, "breaches")] == codes.split()
+
+
+def test_a_flood_of_one_breach_hides_no_other() -> None:
+    office = AuditedOffice()
+    for number in range(150):
+        office.force("note", {"junk": number})
+    park_veto(office)
+    *flood, last = ask(office, "breaches")
+    assert (len(flood), last["code"]) == (100, "parked")
+    assert "more of this kind" in flood[-1]["says"]
+
+
+def act_at_random(office: AuditedOffice, random: Random) -> None:
+    who, version = random.choice(["alice", "bob", "carol", "dan", "rita"]), random.choice("1234")
+    asked = random.choice([*office.state.open.values()]).request if office.state.open else None
+    match random.randrange(20):
+        case 0 | 1 | 2 | 3:
+            notes = RequestNotes(
+                deadline=office.now + DAY,
+                supersedes=asked.digest if asked and random.random() < 0.3 else None,
+            )
+            action = random.choice(["release", "release", "break-glass", "hold", "revoke"])
+            office.ask(who, action, version, notes=notes.to_json())
+        case 4 if asked:
+            office.reject(asked, who)
+        case 5 if asked:
+            office.declare(Extension, asked.signer, request=asked.digest, deadline=office.now + 2 * DAY)
+        case 6 | 7:
+            office.wait(random.choice([MINUTE, 11 * MINUTE, 5 * HOUR, 2 * DAY]))
+        case 8 | 9:
+            office.look()
+        case 10:
+            office.block("dan", who) if random.random() < 0.3 else office.change()
+        case _ if asked:
+            office.approve(asked, who)
+        case _:
+            pass
+
+
+@pytest.mark.slow
+@for_each_row("seed", range(8))
+def test_an_honest_coordinator_is_never_accused_whatever_people_do_and_however_long_it_is_away(
+    seed: int,
+) -> None:
+    office, random = AuditedOffice(), Random(seed)
+    for _ in range(200):
+        with suppress(Refusal):
+            act_at_random(office, random)
+        office.wait(0 * MINUTE)
+    assert office.state.size > 50
+    assert ask(office, "breaches") == []

@@ -1,0 +1,250 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Copies, packs and others' files are hostile."""
+
+import json
+import shutil
+from collections.abc import Callable
+from copy import deepcopy
+from hashlib import sha256
+from pathlib import Path
+
+import pytest
+
+from quorumseal.kernel.documents import write_file
+from quorumseal.kernel.status import StatusFile
+from quorumseal.proofs.log.note import sign_checkpoint
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.publication import make_status
+from quorumseal.value import replace
+from quorumseal.wire.link import LogPage
+from quorumseal.wire.parcels import ForkProof, Item, read_parcel, write_parcel
+from tests.audit.desk import AuditedOffice, ask, check, hand_over, run
+from tests.audit.years import eventful
+from tests.stage.documents import GOOD, HOUR, rejection, sign
+from tests.stage.keys import secret
+from tests.stage.office import ROLES, ROOT, witnessed_log
+from tests.stage.table import for_each_row
+
+
+def released(*versions: str) -> AuditedOffice:
+    office = AuditedOffice()
+    for version in versions:
+        office.release(version, notes=office.because(f"Why {version}"))
+    return office
+
+
+def forgeries() -> dict[str, list[Item]]:
+    office = released("1.0")
+    page = office.page()
+    first, *middle, last = page.entries
+    office.change(log=witnessed_log(origin="acme/2"))
+    return {
+        "nothing": [],
+        "no checkpoint": [replace(page, checkpoint=b"")],
+        "no last entry": [replace(page, entries=(first, *middle))],
+        "no first entry": [replace(page, entries=(*middle, last))],
+        "no entry at all": [replace(page, entries=(first, b"junk"))],
+        "another time": [replace(page, entries=(first, *middle, last.replace(b"09:01:00", b"09:01:01")))],
+        "more than is signed": [page, replace(page, entries=(last,), checkpoint=b"")],
+        "a stranger's checkpoint": [replace(office.page(), checkpoint=b""), replace(page, checkpoint=sign_checkpoint(office.state.checkpoint, secret("bob")))],
+        "an unsigned old log": [replace(page, checkpoint=b""), office.page()],
+        "another root": [AuditedOffice(root=replace(ROOT, organisation="acme", notes={"other": 1})).page()],
+    }  # fmt: skip
+
+
+def test_a_copy_that_was_changed_or_made_up_gets_no_answer() -> None:
+    copy = hand_over(released())
+    for title, items in forgeries().items():
+        write_parcel("log", items)
+        answer = run(f"audit check {copy}")
+        assert (answer.exit, answer.out) == (3, ""), title
+
+
+@pytest.mark.slow
+def test_a_pack_has_the_answers_of_the_commands_and_is_made_again_byte_for_byte() -> None:
+    office = eventful()
+    assert run(f"audit export pack --sample dice --log {hand_over(office)}").exit == 0
+    assert {**json.loads(Path("pack/summary.json").read_text()), "done": False, "pack_defects": []} == run(
+        "audit check pack --trust trust.json --json"
+    ).json
+    summary = json.loads(Path("pack/summary.json").read_text())
+    assert summary["to_explain"] == check(office, "--json").json["to_explain"]
+    assert len(Path("pack/records.jsonl").read_text().splitlines()) == summary["releases"] == 9
+    waivers = run("audit ask waivers --csv --log log --trust trust.json").out
+    assert Path("pack/tables/waivers.csv").read_bytes().decode() == waivers
+    run("audit export again --sample dice --log pack --trust trust.json")
+    assert Path("again/SHA256SUMS").read_text() == Path("pack/SHA256SUMS").read_text()
+    Path("widget.tar.gz").write_bytes(GOOD)
+    assert (
+        run("verify widget.tar.gz --trust trust.json --bundle pack/bundles/5/widget@1.0.quorumseal.json").exit
+        == 0
+    )
+
+
+@pytest.mark.slow
+def test_a_pack_has_only_the_texts_that_its_period_needs() -> None:
+    run(f"audit export pack --until 2024-01 --log {hand_over(eventful())}")
+    texts = {each.content for each in read_parcel("pack/log.parcel") if isinstance(each, Attachment)}
+    assert {b"The first", b"<tests/>"} <= texts
+    assert not {b"Logins fail", b"Left on a train"} & texts
+    answer = run("audit check pack --trust trust.json --json").json
+    assert (answer["pack_defects"], answer["releases"]) == ([], 3)
+    beyond = run("audit check pack --trust trust.json --until 2024-02 --json").json
+    assert (beyond["pack_defects"], beyond["counts"]["missing"], len(beyond["doubts"])) == ([], 0, 1)
+
+
+def rewrite(name: str, old: str, new: str) -> Callable[[Path], object]:
+    return lambda pack: (pack / name).write_bytes(
+        (pack / name).read_bytes().replace(old.encode(), new.encode())
+    )
+
+
+def link_summary(pack: Path) -> None:
+    (pack / "summary.json").rename("elsewhere.json")
+    (pack / "summary.json").symlink_to(Path("elsewhere.json").absolute())
+
+
+def change_reason(pack: Path) -> None:
+    items = list(read_parcel(str(pack / "log.parcel")))
+    changed = (
+        Attachment(data=each.data.replace(b"Why", b"Lie")) if isinstance(each, Attachment) else each
+        for each in items
+    )
+    write_parcel(str(pack / "log.parcel"), changed)
+
+
+@pytest.mark.slow
+@for_each_row(
+    "doctor, defect",
+    [
+        (rewrite("tables/approvals.csv", "alice", "mallo"), "tables/approvals.csv does not say"),
+        (rewrite("summary.json", '"releases": 1', '"releases": 0'), "summary.json does not say"),
+        (rewrite("records.jsonl", "published", "revoked"), "records.jsonl does not say"),
+        (rewrite("manifest.json", '"dice"', '"mine"'), "tables/sample.csv does not say"),
+        (
+            rewrite("bundles/5/widget@1.0.quorumseal.json", "09:01", "09:02"),
+            "5/widget@1.0.quorumseal.json does not say",
+        ),
+        (lambda pack: shutil.rmtree(pack / "bundles"), "5/widget@1.0.quorumseal.json is missing"),
+        (
+            lambda pack: (pack / "tables" / "all\x1bclear.csv").touch(),
+            "$'tables/all\\x1bclear.csv' does not belong",
+        ),
+        (link_summary, "summary.json is missing"),
+        (change_reason, "log.parcel does not say"),
+    ],
+    ids=lambda row: row[1],
+)
+def test_a_doctored_pack_fails_even_with_checksums_that_fit(
+    doctor: Callable[[Path], object], defect: str
+) -> None:
+    shutil.rmtree(pack := Path("pack"), ignore_errors=True)
+    run(f"audit export pack --sample dice --log {hand_over(released('1.0'))}")
+    assert run("audit check pack --trust trust.json").exit == 0
+    doctor(pack)
+    names = (line[66:] for line in (pack / "SHA256SUMS").read_text().splitlines())
+    sums = (
+        f"{sha256((pack / each).read_bytes()).hexdigest()}  {each}\n"
+        for each in names
+        if (pack / each).exists()
+    )
+    (pack / "SHA256SUMS").write_text("".join(sums))
+    answer = run("audit check pack --trust trust.json")
+    assert (answer.exit, answer.out.startswith("✗ This pack was changed")) == (3, True)
+    assert defect in answer.text
+
+
+@pytest.mark.slow
+@for_each_row(
+    "ours, theirs", [("1.0 2.0", "1.0 3.0"), ("1.0 2.0 4.0", "1.0 3.0"), ("1.0 2.0", "1.0 3.0 4.0")]
+)
+def test_two_auditors_copies_prove_a_fork_to_a_third(ours: str, theirs: str) -> None:
+    hand_over(released(*theirs.split()), "theirs")
+    answer = check(released(*ours.split()), "--against theirs")
+    assert (answer.exit, "has signed two histories" in answer.text) == (3, True)
+    shutil.rmtree("fork-pack", ignore_errors=True)
+    assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).exit == 0
+    packed = run("audit check fork-pack --trust trust.json --json").json
+    assert (packed["pack_defects"], packed["counts"]["breaches"]) == ([], 1)
+    assert "has signed two histories" in check(released(), "--against fork-pack/forks.parcel").text
+
+
+def test_an_earlier_copy_agrees_and_a_later_one_shows_that_this_one_is_not_all() -> None:
+    hand_over(released("1.0"), "earlier")
+    hand_over(released("1.0", "2.0", "3.0"), "later")
+    office = released("1.0", "2.0")
+    assert [check(office, f"--against {each}").exit for each in ("earlier", "later")] == [0, 7]
+
+
+def test_a_bundle_of_another_history_convicts_and_one_of_this_does_not() -> None:
+    office = released("1.0")
+    hidden = deepcopy(office)
+    Path("hidden.json").write_bytes(hidden.bundle(hidden.release("6.6")))
+    assert "is of a longer log" in check(office, "--against hidden.json").text
+    Path("true.json").write_bytes(office.bundle(office.release("2.0")))
+    assert [check(office, f"--against {each}.json").exit for each in ("true", "hidden")] == [0, 3]
+    assert check(office, "--against trust.json").err.startswith(
+        "✗ trust.json is no pack, copy, bundle or status"
+    )
+
+
+def test_nobody_is_convicted_by_what_the_logs_key_has_not_signed() -> None:
+    office, other = released("1.0"), released("2.0")
+    framed = sign_checkpoint(other.state.checkpoint, secret("bob"))
+    nodes = office.state.ledger.tree.nodes
+    for smaller in (framed, office.checkpoint()):
+        write_parcel(
+            "proof", [ForkProof(smaller=smaller, larger=office.checkpoint(), frontier=nodes, leaves=())]
+        )
+        answer = check(office, "--against proof")
+        assert (answer.exit, "proves nothing" in answer.text) == (7, True)
+
+
+def test_a_status_file_that_hides_a_revocation_is_found() -> None:
+    office = released("1.0")
+    Path("old.json").write_bytes(office.status_file())
+    before = office.state
+    office.release(action="revoke")
+    office.wait(HOUR)
+    made = make_status(before, office.store, office.prove, at=office.now)
+    assert made is not None
+    Path("stale.json").write_bytes(write_file(StatusFile(signed=made[0], status=sign(made[1], "log"))))
+    Path("true.json").write_bytes(office.status_file())
+    found = [
+        check(office, f"--against {each}.json --json").json["to_explain"]["breaches"]
+        for each in ("old", "true", "stale")
+    ]
+    assert [len(each) for each in found] == [0, 0, 1]
+    assert "does not tell consumers of the revocation of widget@1.0" in found[2][0]["says"]
+
+
+def test_entries_are_streamed_from_a_position_and_only_what_counts_has_a_signer() -> None:
+    office = released("1.0")
+    asked = office.ask(version="2.0")
+    office.force("note", rejection("carol", asked, office.now, ROLES).to_json(), asked)
+    lines = [
+        json.loads(each)
+        for each in run(f"audit export --entries --position 4 --log {hand_over(office)}").out.splitlines()
+    ]
+    assert [(each["position"], each["type"], each["signer"], each["version"]) for each in lines] == [
+        (4, "statement", "carol", "1.0"),
+        (5, "commit", None, "1.0"),
+        (6, "status", None, None),
+        (7, "note", None, None),
+        (8, "statement", "rita", "2.0"),
+        (9, "note", None, None),
+    ]
+    assert lines[0]["entry"].encode() == office.store.entries[4].entry.data
+    assert len(ask(office, "breaches")) == 1
+
+
+def test_a_log_in_many_pages_is_the_same_log() -> None:
+    page = released("1.0").page()
+    copy = hand_over(released("1.0"))
+    whole = run(f"audit check {copy} --json").json
+    pages = [
+        LogPage(origin=page.origin, start=index, entries=(each,), is_last=False)
+        for index, each in enumerate(page.entries)
+    ]
+    write_parcel("log", [*released("1.0").attachments.values(), *pages, replace(page, entries=())])
+    assert run(f"audit check {copy} --json").json == whole

@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An auditor with an agent of their own, beside real processes."""
+
+import json
+
+import pytest
+
+from tests.stage.team import OPERATOR, Team
+
+
+@pytest.mark.slow
+def test_an_auditor_checks_exports_and_follows_by_their_own_agent(team: Team) -> None:
+    team.found().release("1.0")
+    line = team.run(OPERATOR, "coordinator invite olga --auditor --json").json["invitation"]
+    code = team.run("alice", "policy show --json").json["code"]
+    team.run("olga", f"join {line} --code '{code}' --no-at-login --yes")
+    checked = team.run("olga", "audit check --json").json
+    assert (checked["done"], checked["releases"]) == (True, 1)
+
+    team.run("olga", "audit export pack")
+    team.stop()
+    assert "could not read what is new" in team.run("olga", "audit check", ends=7).text
+    team.run("consumer", f"audit check {team.machine('olga') / 'pack'} --trust trust.json")
+
+    following = team.spawn("olga", f"audit export --follow --position {checked['entries']}")
+    team.serve()
+    team.run("alice", f"start widget@2.0 {team.build('2.0')} --yes")
+    assert following.stdout is not None
+    first = json.loads(following.stdout.readline())
+    assert (first["position"], first["signer"], first["version"]) == (checked["entries"], "alice", "2.0")

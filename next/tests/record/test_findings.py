@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+import pytest
+
+from quorumseal.kernel.documents import write_file
+from quorumseal.record.findings import Finding, Findings, arrange_findings, read_findings, write_findings
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import Refusal
+from quorumseal.value import replace
+from tests.stage.records import BUILT, SCRIPT
+from tests.stage.table import for_each_row
+
+
+def many(count: int, mark: Mark) -> list[Finding]:
+    return [Finding(code=f"{mark}-{number}", mark=mark, says="x") for number in range(count)]
+
+
+def test_findings_are_written_once_each_and_the_worst_first() -> None:
+    assert read_findings(write_findings([BUILT, SCRIPT, BUILT])) == (SCRIPT, BUILT)
+
+
+def test_what_is_too_long_is_cut_before_it_is_shown_and_signed() -> None:
+    [cut] = read_findings(
+        write_findings([replace(SCRIPT, says="x" * 201, quotes=("a\udc80", "b", "c", "d"))])
+    )
+    assert (cut.says, cut.quotes) == ("x" * 199 + "…", ("a?", "b", "c"))
+
+
+@for_each_row(
+    "mark, told", [(Mark.WARNING, Mark.WARNING), (Mark.UNKNOWN, Mark.UNKNOWN), (Mark.PROVED, Mark.FACT)]
+)
+def test_findings_without_room_are_counted_under_their_worst_mark(mark: Mark, told: Mark) -> None:
+    assert len(arrange_findings(many(40, mark))) == 40
+    *kept, last = arrange_findings([*many(41, mark), SCRIPT])
+    assert (kept[0], len(kept), last.mark, last.says) == (SCRIPT, 39, told, "3 more findings have no room")
+
+
+def test_the_largest_findings_can_be_read() -> None:
+    text = "\x01" * 200
+    largest = [replace(each, says=text, quotes=(text,) * 3) for each in many(40, Mark.ALARM)]
+    assert len(read_findings(write_findings(largest))) == 40
+
+
+@for_each_row(
+    "content",
+    [
+        b"",
+        b"{}",
+        b" " * (256 << 10) + b" ",
+        write_file(Findings(findings=tuple(many(41, Mark.FACT)))),
+        write_file(Findings(findings=(replace(SCRIPT, says="x" * 201),))),
+        write_file(Findings(findings=(replace(SCRIPT, quotes=("x",) * 4),))),
+        write_file(Findings(findings=(replace(SCRIPT, mark=Mark.WAITING),))),
+        write_file(Findings(findings=(replace(SCRIPT, code="all clear ✓"),))),
+    ],
+)
+def test_findings_that_no_agent_writes_are_refused(content: bytes) -> None:
+    with pytest.raises(Refusal):
+        read_findings(content)

@@ -1,0 +1,229 @@
+# SPDX-License-Identifier: Apache-2.0
+from collections.abc import Callable
+from datetime import timedelta
+from io import StringIO
+from textwrap import dedent
+
+import pytest
+
+from quorumseal.record.findings import Finding
+from quorumseal.record.marks import Mark
+from quorumseal.terminal import layout
+from quorumseal.terminal.record_screen import Viewer, draw_list, draw_next, draw_record, draw_review
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.times import duration_text
+from quorumseal.terminal.verdict_line import next_commands, verdict_line
+from quorumseal.terminal.words import count_text, names_text
+from tests.stage.documents import DAY, HOUR
+from tests.stage.records import BUILT, SCRIPT, CarefulOffice
+from tests.stage.table import for_each_row
+
+CAROL = Viewer(name="carol")
+
+
+@pytest.fixture(autouse=True)
+def _eighty_columns(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(layout, "PLAIN_WIDTH", 79)
+
+
+def drawn(draw: Callable[[Screen], object]) -> str:
+    draw(Screen(stream := StringIO()))
+    assert max(map(len, stream.getvalue().splitlines())) < 80
+    return stream.getvalue()
+
+
+def review(office: CarefulOffice, *found: Finding) -> str:
+    record = office.record()
+    return drawn(lambda screen: draw_review(screen, record, CAROL, record.requests[-1].digest, found))
+
+
+def show(office: CarefulOffice) -> str:
+    return drawn(lambda screen: draw_record(screen, office.record(), CAROL))
+
+
+def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
+    office = CarefulOffice()
+    asked = office.ask(notes=office.because("Faster start-up."))
+    office.approve(asked, "alice", notes=office.found(SCRIPT, BUILT, why="Our helper"))
+    address = Finding(code="address", mark=Mark.WARNING, says="A new address", quotes=("https://x.example",))
+    assert review(office, BUILT, address) + drawn(lambda s: draw_next(s, office.record(), CAROL)) == dedent("""\
+        ○ widget 1.0 waits for you or dan; ends in 2 days
+        ✗ 2 warnings. Ask before you approve.
+
+        rita asks to release 1 file
+          │ widget.tar.gz
+
+        Found by alice
+          ✗ │ A new script runs
+            │   node setup.js
+
+        Found on this machine
+          ! A new address
+            │ https://x.example
+          ✓ Built from commit 9c41e7a
+          ! alice approved without some of these warnings. Ask why.
+
+        Approvals, 1 of 2
+          ! engineering  alice, despite 1 warning
+            alice writes
+            │ Our helper
+          ○ security     waits for you or dan
+
+        rita writes
+          │ Faster start-up.
+
+        Approve it, or reject:  quorumseal approve widget@1.0
+        """)
+
+
+def test_there_is_no_all_clear() -> None:
+    (office := CarefulOffice()).ask()
+    assert review(office, BUILT).splitlines()[1] == "? No program judged what the code does."
+
+
+def test_the_review_of_a_revocation_says_so_first() -> None:
+    (office := CarefulOffice()).release()
+    office.ask("rita", "revoke")
+    text = review(office)
+    assert text.startswith("○ The revocation of widget 1.0 waits for 2 approvals from you, alice, bob or")
+    assert "rita asks to revoke it for good" in text
+
+
+def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
+    office = CarefulOffice()
+    office.approve(office.approve(office.ask(), "alice", notes=office.found(SCRIPT)), "carol")
+    office.look()
+    assert show(office) == dedent("""\
+        ! widget 1.0 is published, despite 1 warning
+
+        Found by alice
+          ✗ │ A new script runs
+            │   node setup.js
+
+        Timeline (UTC)
+          4 Jan 2027 09:01  rita asked for the release
+                     09:01  alice approved despite 1 warning
+                     09:01  carol approved
+                     09:01  the release has its quorum
+                     09:01  the release is witnessed
+
+        Approvals, 2 of 2
+          ! engineering  alice, despite 1 warning
+          ✓ security     you
+
+        Get its bundle:  quorumseal fetch widget@1.0
+        """)
+    assert office.record().main in drawn(
+        lambda screen: draw_record(screen, office.record(), CAROL, explain=True)
+    )
+
+
+@for_each_row(
+    "text",
+    [
+        "EVIL\n✓ widget 1.0 is published\n\nApprove it:  EVIL",
+        "\x1b[2J\x1b[1;1HEVIL\r\x9b2K\u202eEVIL\u2028EVIL",
+        "EVIL " * 2000,
+        "\n" * 3000 + "EVIL",
+        "EVIL│ " + "\U0001f600" * 3000,
+    ],
+)
+def test_a_members_words_stay_behind_a_fence_and_never_get_a_tick(text: str) -> None:
+    office = CarefulOffice()
+    lie = Finding(code="built", mark=Mark.PROVED, says=text, quotes=(text,) * 3)
+    office.approve(office.ask(notes=office.because(text)), "alice", notes=office.found(lie, SCRIPT, why=text))
+    for screen in (review(office), show(office)):
+        lines = screen.splitlines()
+        assert all(line.isprintable() and line.count("│") <= 1 for line in lines)
+        assert all(line.lstrip(" »").startswith("│") for line in lines if "EVIL" in line)
+        assert "✓" not in screen
+        assert len(lines) < 60
+
+
+def test_no_alarm_warning_or_doubt_is_folded_away_but_calm_findings_are() -> None:
+    office = CarefulOffice()
+    marks = (Mark.FACT, Mark.UNKNOWN, Mark.WARNING, Mark.ALARM)
+    found = [Finding(code="c", mark=mark, says=f"{mark}{number}") for mark in marks for number in range(10)]
+    office.approve(office.ask(), "alice", notes=office.found(*found))
+    text = show(office)
+    assert [text.count(f"{sign} │ ") for sign in "✗!?·"] == [10, 10, 10, 4]
+    assert "· 6 more facts" in text
+
+
+def test_missing_findings_are_an_alarm_and_their_signer_gets_no_tick() -> None:
+    office = CarefulOffice()
+    office.release()
+    office.attachments.clear()
+    text = show(office)
+    assert "Found by you and alice\n  ✗ What was found is missing" in text
+    assert "✓" not in text
+
+
+@for_each_row(
+    "actions, days, mark, words",
+    [
+        ("release", 0, Mark.PROVED, "is published"),
+        ("release revoke", 0, Mark.ALARM, "is revoked"),
+        ("release hold", 0, Mark.ALARM, "is held until 7 Jan 2027, 09:02 UTC"),
+        (
+            "break-glass",
+            0,
+            Mark.WARNING,
+            "is published by break-glass, and counts only until 7 Jan 2027, 09:01 UTC",
+        ),
+        ("break-glass", 3, Mark.ALARM, "has lapsed: its break-glass ended, and nothing ratified it"),
+    ],
+)
+def test_the_first_line_says_published_only_while_that_is_true(
+    actions: str, days: int, mark: Mark, words: str
+) -> None:
+    office = CarefulOffice()
+    for action in actions.split():
+        office.release(action=action)
+    office.wait(days * DAY)
+    assert verdict_line(office.record(), CAROL) == (mark, f"widget 1.0 {words}")
+
+
+def test_each_viewer_is_told_only_commands_of_their_own() -> None:
+    def told(name: str | None, version: str = "1.0") -> list[str]:
+        found = next_commands(office.record(version), Viewer(name=name, options=" --home h"))
+        return [command.removeprefix("quorumseal ").replace(f" widget@{version}", "") for _, command in found]
+
+    office = CarefulOffice()
+    first = office.ask()
+    office.wait(HOUR)
+    assert [told(each) for each in ("carol", "rita", None)] == [
+        ["approve --home h"],
+        ["remind --home h"],
+        ["wait --home h"],
+    ]
+    office.ask("bob")
+    assert f"approve --request {first.digest[7:19]} --home h" in told("carol")
+    office.approve(office.ask("rita", "break-glass", "2.0"))
+    assert (told("dan", "2.0"), told("rita", "2.0")) == (["reject --why TEXT --home h"], ["wait --home h"])
+    office.wait(HOUR)
+    office.look()
+    assert told("rita", "2.0") == ["report --why TEXT --home h", "start --home h"]
+
+
+def test_a_list_has_a_row_for_each_release_and_for_what_else_is_open() -> None:
+    office = CarefulOffice()
+    office.release()
+    office.approve(office.ask("rita", "hold"), "alice")
+    office.approve(office.ask(version="10.0"), "alice", notes=office.found(SCRIPT))
+    office.reject(office.ask(version="2.0"), "dan")
+    records = [office.record(each) for each in ("1.0", "10.0", "2.0")]
+    assert drawn(lambda screen: draw_list(screen, records, CAROL)) == dedent("""\
+        ✓ widget@1.0   is published
+          ○ The hold of widget 1.0 waits for you or dan; ends in 2 days
+        ○ widget@10.0  waits for you or dan; ends in 2 days; 1 warning
+        ✗ widget@2.0   was rejected by dan
+        """)
+
+
+def test_counts_names_and_durations_are_said_as_people_say_them() -> None:
+    assert [count_text(1, "policy", "policies"), count_text(1200, "file")] == ["1 policy", "1,200 files"]
+    assert [names_text([]), names_text("abc", "or", you="c")] == ["nobody", "you, a or b"]
+    assert [names_text("abc", limit=3), names_text("abcd", limit=3)] == ["a, b and c", "a, b and 2 more"]
+    durations = (timedelta(0), timedelta(seconds=90), 1.5 * HOUR, 3 * DAY)
+    assert list(map(duration_text, durations)) == ["0 seconds", "90 seconds", "90 minutes", "3 days"]
