@@ -14,6 +14,8 @@ MAX_FINDINGS: Final = 40
 MAX_QUOTES: Final = 3
 MAX_FINDING_CHARS: Final = 200
 MAX_FINDINGS_BYTES: Final = 256 << 10
+COLLEAGUE_WARNED: Final = "colleague-warned"
+"""The code by which one signs for the warnings that only others found."""
 
 
 class Finding(JsonObject):

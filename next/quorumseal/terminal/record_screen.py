@@ -5,7 +5,8 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from quorumseal.kernel.policy import Action
-from quorumseal.record.findings import Finding, arrange_findings, as_others_read_it
+from quorumseal.record.attached import MISSING_FINDINGS
+from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, arrange_findings, as_others_read_it
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record, State
 from quorumseal.record.requests import RequestRecord, RoleRecord, SeatedApproval
@@ -22,7 +23,7 @@ from quorumseal.terminal.verdict_line import verdict_line as verdict_line
 from quorumseal.terminal.words import count_text, names_text
 
 MAX_SHOWN_FILES: Final = 8
-_NOT_FOUND_BY_ALL: Final = frozenset({"files-missing", "colleague-warned", "rejected"})
+_NOT_FOUND_BY_ALL: Final = frozenset({"files-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"})
 """Warnings about this machine, or about what came after an approval."""
 _MAX_NAME_COLUMNS: Final = 28
 
@@ -54,7 +55,8 @@ def draw_review(
         screen.say(*verdict_line(record, viewer))
     seen = set(map(as_others_read_it, own))
     theirs = [each for each in asked.findings if each.finding not in seen]
-    _draw_concern(screen, [*own, *(each.finding for each in theirs)], asked)
+    firsthand = (each for each in own if each.code != COLLEAGUE_WARNED or not theirs)
+    _draw_concern(screen, [*firsthand, *(each.finding for each in theirs)], asked)
     _draw_exceptions(screen, asked)
     _draw_asked(screen, asked)
     # What others wrote comes first, so that no flood of it hides what this machine knows.

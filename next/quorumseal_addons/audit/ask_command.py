@@ -16,7 +16,7 @@ from quorumseal_addons.audit.key_answers import list_signed
 from quorumseal_addons.audit.pack import add_size_option
 from quorumseal_addons.audit.questions import QUESTIONS, SAMPLE, SIGNED
 from quorumseal_addons.audit.release_answers import draw_sample
-from quorumseal_addons.audit.rows import Row, write_csv
+from quorumseal_addons.audit.rows import AuditRow, write_csv
 from quorumseal_addons.audit.screens import draw_reach, draw_rows
 from quorumseal_addons.audit.source import Source, add_source_options, open_audit
 from quorumseal_addons.audit.summary import find_gaps, reach_json
@@ -63,7 +63,7 @@ def run(arguments: Namespace) -> int:
     return Exit.CANNOT_TELL if find_gaps(audit) else Exit.DONE
 
 
-def _answer(audit: Audit, question: str, word: str, size: int) -> Iterator[Row]:
+def _answer(audit: Audit, question: str, word: str, size: int) -> Iterator[AuditRow]:
     if question == "signed":
         return list_signed(audit, word)
     if question == "sample":
@@ -72,7 +72,7 @@ def _answer(audit: Audit, question: str, word: str, size: int) -> Iterator[Row]:
     return QUESTIONS[question][1](audit)
 
 
-def _draw(screen: Screen, rows: list[Row], question: str, audit: Audit, source: Source) -> None:
+def _draw(screen: Screen, rows: list[AuditRow], question: str, audit: Audit, source: Source) -> None:
     topic = _TOPICS[question]
     answer = f"{count_text(len(rows), topic.noun, topic.plural)} {audit.period.text}"
     to_explain = sum(each.needs_explaining for each in rows) if topic.heading else 0

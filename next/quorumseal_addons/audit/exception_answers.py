@@ -18,19 +18,19 @@ from quorumseal.terminal.times import time_text
 from quorumseal.terminal.words import count_text, names_text
 from quorumseal_addons.audit.audit import Audit
 from quorumseal_addons.audit.replay import Sign
-from quorumseal_addons.audit.rows import Cell, Row
+from quorumseal_addons.audit.rows import AuditRow, Cell
 from quorumseal_addons.audit.scratch import Content, Mention
 from quorumseal_addons.audit.words import find_request, request_text
 
 
-def list_breaches(audit: Audit) -> Iterator[Row]:
+def list_breaches(audit: Audit) -> Iterator[AuditRow]:
     for each in audit.breaches:
-        yield Row(
+        yield AuditRow(
             at=each.at, mark=Mark.ALARM, says=each.says, cells={"code": each.code, "position": each.position}
         )
 
 
-def list_missing(audit: Audit) -> Iterator[Row]:
+def list_missing(audit: Audit) -> Iterator[AuditRow]:
     """Texts can be erased on purpose.  But without findings, nobody knows what an approver was warned of."""
     for each in audit.store.mentions():
         if not audit.period.has(each.at) or each.content is Content.EVIDENCE:
@@ -42,7 +42,7 @@ def list_missing(audit: Audit) -> Iterator[Row]:
         if is_missing:
             request = find_request(each.request, audit.store)
             about = request_text(request) if request else "a block"
-            yield Row(
+            yield AuditRow(
                 at=each.at,
                 mark=Mark.UNKNOWN if audit.may_lack(each.digest) else mark,
                 says=f"What {each.signer} {verb} {about} is missing, or cannot be read",
@@ -59,7 +59,7 @@ def _findings_of(mention: Mention, audit: Audit) -> tuple[Finding, ...]:
     return Attached(audit.attachments([mention.digest or ""])).read_findings(mention.digest)
 
 
-def list_break_glass(audit: Audit) -> Iterator[Row]:
+def list_break_glass(audit: Audit) -> Iterator[AuditRow]:
     for case in audit.cases(Sign.BREAK_GLASS):
         if not audit.period.has(_date_of(case)):
             continue
@@ -120,14 +120,14 @@ def _word_report(case: Case, reported_at: datetime | None, audit: Audit) -> tupl
     return (Mark.WARNING, "not reported yet") if audit.at < due else (Mark.ALARM, "its report is overdue")
 
 
-def list_waivers(audit: Audit) -> Iterator[Row]:
+def list_waivers(audit: Audit) -> Iterator[AuditRow]:
     for case in audit.committed(audit.cases(Sign.WAIVER)):
         checks = tuple(sorted(case.request.waivers))
         says = f"{_approvers_text(case)} approved {request_text(case.request)} without {names_text(checks)}"
         yield _row(case, audit, says, checks=checks)
 
 
-def list_lifts(audit: Audit) -> Iterator[Row]:
+def list_lifts(audit: Audit) -> Iterator[AuditRow]:
     for case in audit.committed(audit.cases(Sign.LIFT)):
         stops = audit.store.find(labels.revocations(case.request.product))
         requests = {each.entry.digest: find_request(each.entry.ceremony, audit.store) for each in stops}
@@ -137,7 +137,7 @@ def list_lifts(audit: Audit) -> Iterator[Row]:
         yield _row(case, audit, says, lifted=lifted)
 
 
-def list_warnings(audit: Audit) -> Iterator[Row]:
+def list_warnings(audit: Audit) -> Iterator[AuditRow]:
     """Approvals come before their commit, so those before the period count too."""
     committed = {
         each.entry.ceremony for each in audit.store.scan(labels.COMMITS) if audit.period.has(each.entry.at)
@@ -176,7 +176,7 @@ def _warns(finding: Finding) -> bool:
     return finding.is_warning and finding != MISSING_FINDINGS  # ``list_missing`` tells those
 
 
-def list_retries(audit: Audit) -> Iterator[Row]:
+def list_retries(audit: Audit) -> Iterator[AuditRow]:
     """A rejection ends one request, and nothing keeps the requester from asking other people next."""
     refused = (
         each for each in audit.cases(Sign.REJECTION) if each.request.action.releases and _rejecters(each)
@@ -196,11 +196,11 @@ def list_retries(audit: Audit) -> Iterator[Row]:
                 objectors = set()
 
 
-def list_extensions(audit: Audit) -> Iterator[Row]:
+def list_extensions(audit: Audit) -> Iterator[AuditRow]:
     for case in audit.cases(Sign.EXTENSION):
         for each in case.declared:
             if isinstance(said := each.declaration, Extension) and audit.period.has(each.at):
-                yield Row(
+                yield AuditRow(
                     at=each.at,
                     mark=Mark.WARNING,
                     says=f"{said.signer} extended {request_text(case.request)} to {time_text(said.deadline)}",
@@ -208,7 +208,7 @@ def list_extensions(audit: Audit) -> Iterator[Row]:
                 )
 
 
-def list_revocations(audit: Audit) -> Iterator[Row]:
+def list_revocations(audit: Audit) -> Iterator[AuditRow]:
     for case in audit.committed(audit.cases(labels.revocations())):
         until = case.ceremony.until
         what = f"revoked {case.release}" if until is None else f"held {case.release} until {time_text(until)}"
@@ -217,9 +217,9 @@ def list_revocations(audit: Audit) -> Iterator[Row]:
 
 def _row(
     case: Case, audit: Audit, says: str, mark: Mark = Mark.WARNING, wrote: str | None = None, /, **cells: Cell
-) -> Row:
+) -> AuditRow:
     why = audit.text(request_notes(case.request).reason)
-    return Row(
+    return AuditRow(
         at=_date_of(case),
         mark=mark,
         says=says,

@@ -24,7 +24,7 @@ from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value, replace
 from quorumseal_addons.audit.audit import Audit
 from quorumseal_addons.audit.replay import signed_by
-from quorumseal_addons.audit.rows import Row
+from quorumseal_addons.audit.rows import AuditRow
 from quorumseal_addons.audit.words import request_of, request_text, statement_noun
 
 
@@ -41,7 +41,7 @@ class Loss(Value):
     good_until: str | None = None
 
 
-def list_lost_keys(audit: Audit) -> Iterator[Row]:
+def list_lost_keys(audit: Audit) -> Iterator[AuditRow]:
     together: dict[tuple[str, datetime | None], dict[str, Loss]] = defaultdict(dict)
     for key, loss in _find_losses(audit).items():
         together[loss.owner, loss.asked_at or loss.revoked_at][key] = loss
@@ -73,7 +73,7 @@ def _find_losses(audit: Audit) -> dict[str, Loss]:
     return losses
 
 
-def _describe(loss: Loss, keys: Set[str], at: datetime, audit: Audit) -> Row:
+def _describe(loss: Loss, keys: Set[str], at: datetime, audit: Audit) -> AuditRow:
     steps = []
     if loss.blockers:
         who = names_text(sorted(loss.blockers))
@@ -94,7 +94,7 @@ def _describe(loss: Loss, keys: Set[str], at: datetime, audit: Audit) -> Row:
         "Neither approved again nor revoked": void,
     }
     why = audit.text(loss.reason)
-    return Row(
+    return AuditRow(
         at=at,
         mark=Mark.ALARM if void or (loss.blocked_at and not loss.revoked_at) else Mark.WARNING,
         says=f"{loss.owner}'s key was reported lost or stolen: {'; '.join(steps)}",
@@ -134,7 +134,7 @@ def _find_resting(loss: Loss, keys: Set[str], audit: Audit) -> Iterator[Case]:
                 yield case
 
 
-def list_signed(audit: Audit, who: str) -> Iterator[Row]:
+def list_signed(audit: Audit, who: str) -> Iterator[AuditRow]:
     """Yield what a signer has signed with any key that they ever had, or what one key has."""
     keys = {key.id for name, key in audit.owners.values() if who in (name, key.id, fingerprint(key))}
     if not keys:
@@ -145,11 +145,11 @@ def list_signed(audit: Audit, who: str) -> Iterator[Row]:
         signing = (each for each in logged.root.signers_of(logged.signed.policy) if each.key.id in keys)
         for signer, key in signing if audit.period.has(logged.entry.at) else ():
             cells = {"signer": signer.name, "what": "policy", "release": None, "needed": None, "key": key.id}
-            rows.append(Row(at=logged.entry.at, says=f"{signer.name} signed a policy", cells=cells))
+            rows.append(AuditRow(at=logged.entry.at, says=f"{signer.name} signed a policy", cells=cells))
     return iter(sorted(rows, key=lambda row: row.at))
 
 
-def _list_statements(key: str, audit: Audit) -> Iterator[Row]:
+def _list_statements(key: str, audit: Audit) -> Iterator[AuditRow]:
     for logged in audit.store.scan(signed_by(key)):
         if not audit.period.has(logged.entry.at):
             continue
@@ -163,7 +163,7 @@ def _list_statements(key: str, audit: Audit) -> Iterator[Row]:
             is_void = key in standing_of(case, audit.state, audit.store, at=audit.at).void_keys
             says += ", which needs it" if is_needed else ", which stands without it"
             says += "; the key was stolen by then" if is_void else ""
-        yield Row(
+        yield AuditRow(
             at=logged.entry.at,
             mark=Mark.WARNING if is_void else Mark.FACT,
             says=says,

@@ -17,7 +17,7 @@ from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value
 from quorumseal_addons.audit.audit import Audit
 from quorumseal_addons.audit.replay import signed_by
-from quorumseal_addons.audit.rows import Row
+from quorumseal_addons.audit.rows import AuditRow
 from quorumseal_addons.audit.words import find_request, request_text
 
 
@@ -30,7 +30,7 @@ class Post(Value):
     governs: bool
 
 
-def list_people(audit: Audit) -> Iterator[Row]:
+def list_people(audit: Audit) -> Iterator[AuditRow]:
     """Yield a row for each time in which somebody had the same roles."""
     since: dict[Post, datetime] = {}
     spans: list[tuple[Post, datetime, datetime | None]] = []
@@ -54,7 +54,7 @@ def _posts_of(logged: LoggedPolicy) -> set[Post]:
     }
 
 
-def _describe(post: Post, start: datetime, end: datetime | None, audit: Audit) -> Row:
+def _describe(post: Post, start: datetime, end: datetime | None, audit: Audit) -> AuditRow:
     last = next((each.entry.at for each in audit.store.find(signed_by(post.name), newest=1)), None)
     places = [
         *(each for each in post.roles if each != EVERYONE),
@@ -63,7 +63,7 @@ def _describe(post: Post, start: datetime, end: datetime | None, audit: Audit) -
     who = f"The machine {post.name}" if post.is_machine else post.name
     where = f"in {names_text(places, limit=len(places))}"
     signed = f"last signed on {day_text(last)}" if last else "has signed no statement"
-    return Row(
+    return AuditRow(
         at=start,
         says=f"{who} is {where}; {signed}" if end is None else f"{who} was {where} until {day_text(end)}",
         cells={
@@ -81,7 +81,7 @@ def signers_of(logged: LoggedPolicy) -> tuple[str, ...]:
     return tuple(sorted({each.signer.name for each in logged.root.signers_of(logged.signed.policy)}))
 
 
-def list_policies(audit: Audit) -> Iterator[Row]:
+def list_policies(audit: Audit) -> Iterator[AuditRow]:
     old = None
     for new in audit.policies():
         if audit.period.has(new.entry.at):
@@ -89,14 +89,14 @@ def list_policies(audit: Audit) -> Iterator[Row]:
         old = new
 
 
-def _compare(old: LoggedPolicy | None, new: LoggedPolicy) -> Row:
+def _compare(old: LoggedPolicy | None, new: LoggedPolicy) -> AuditRow:
     found = compare_policies(old.root, old.policy, new.root, new.policy) if old else ()
     weaker = tuple(f"{each.about}: {each.text}" for each in found if each.weakens)
     others = tuple(f"{each.about}: {each.text}" for each in found if not each.weakens)
     what = "changed the policy" if old else f"founded {new.root.organisation}"
     if weaker:
         what = "weakened the policy"
-    return Row(
+    return AuditRow(
         at=new.entry.at,
         mark=Mark.WARNING if weaker else Mark.FACT,
         says=f"{names_text(signers_of(new))} {what}",
@@ -110,7 +110,7 @@ def _compare(old: LoggedPolicy | None, new: LoggedPolicy) -> Row:
     )
 
 
-def list_new_logs(audit: Audit) -> Iterator[Row]:
+def list_new_logs(audit: Audit) -> Iterator[AuditRow]:
     """A new log is how a loss is mended, and also how history could be dropped."""
     for old, new in pairwise(all_logs(audit.store)):
         if not audit.period.has(new.entry.at):
@@ -127,7 +127,7 @@ def list_new_logs(audit: Audit) -> Iterator[Row]:
         details = [f"It dropped {names_text(dropped)}"] if dropped else []
         if unseen:
             details.append(f"It took over {count_text(unseen, 'commit')} that this copy lacks")
-        yield Row(
+        yield AuditRow(
             at=new.entry.at,
             mark=Mark.ALARM if details else Mark.WARNING,
             says=f"{names_text(signers_of(new))} started a new log; the old one may have gone on",

@@ -8,7 +8,7 @@ from quorumseal.value import Value
 from quorumseal_addons.audit import exception_answers as exceptions
 from quorumseal_addons.audit import key_answers, organisation_answers, release_answers
 from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.rows import Row
+from quorumseal_addons.audit.rows import AuditRow
 
 
 class Topic(Value, kw_only=False):
@@ -27,7 +27,7 @@ _REQUEST: Final = "release action requester approvers why"
 _RELEASE: Final = "release state action requester approvals warnings waivers files why"
 
 # fmt: off
-QUESTIONS: Final[dict[str, tuple[Topic, Callable[[Audit], Iterator[Row]]]]] = {
+QUESTIONS: Final[dict[str, tuple[Topic, Callable[[Audit], Iterator[AuditRow]]]]] = {
     "releases": (
         Topic("what was asked for, and how does it stand?", "release", "releases", _RELEASE),
         release_answers.list_releases,

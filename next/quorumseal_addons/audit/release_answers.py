@@ -16,7 +16,7 @@ from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value, replace
 from quorumseal_addons.audit.audit import Audit
 from quorumseal_addons.audit.replay import Sign
-from quorumseal_addons.audit.rows import Row
+from quorumseal_addons.audit.rows import AuditRow
 from quorumseal_addons.audit.words import find_request, request_text
 
 
@@ -38,11 +38,11 @@ def releases_in(audit: Audit) -> Iterator[DatedRelease]:
                 yield DatedRelease(first_request=request, at=at, was_approved=bool(commits))
 
 
-def list_releases(audit: Audit) -> Iterator[Row]:
+def list_releases(audit: Audit) -> Iterator[AuditRow]:
     return (_describe(each, audit) for each in releases_in(audit))
 
 
-def draw_sample(audit: Audit, seed: str, size: int) -> Iterator[Row]:
+def draw_sample(audit: Audit, seed: str, size: int) -> Iterator[AuditRow]:
     """Yield the approved releases with the lowest SHA-256 of seed, line feed and name: easy to redo."""
 
     def rank(release: DatedRelease) -> str:
@@ -54,13 +54,13 @@ def draw_sample(audit: Audit, seed: str, size: int) -> Iterator[Row]:
         yield replace(row, cells={**row.cells, "rank": rank(each)})
 
 
-def _describe(release: DatedRelease, audit: Audit) -> Row:
+def _describe(release: DatedRelease, audit: Audit) -> AuditRow:
     record = audit.record(release.first_request.product, release.first_request.version)
     name, main = release_name(release.first_request), record.request(record.main)
     mark, words = verdict_words(record, Viewer())
     seated = [(role.role, [each.who for each in role.signed]) for role in main.seats if role.signed]
     approvals = tuple(f"{role}: {', '.join(names)}" for role, names in seated)
-    return Row(
+    return AuditRow(
         at=release.at,
         mark=mark,
         says=f"{name} {words}",
@@ -79,7 +79,7 @@ def _describe(release: DatedRelease, audit: Audit) -> Row:
     )
 
 
-def list_decisions(audit: Audit) -> Iterator[Row]:
+def list_decisions(audit: Audit) -> Iterator[AuditRow]:
     decided = (each.entry for each in audit.store.scan(Sign.DECISION) if audit.period.has(each.entry.at))
     for case in audit.load(each.ceremony or "" for each in decided):
         attached = audit.attached(case)
@@ -93,7 +93,7 @@ def list_decisions(audit: Audit) -> Iterator[Row]:
             reason = attached.text(decision_notes(said).reason)
             how = f" for {names_text(roles)}" if roles else ""
             how += f", despite {count_text(len(despite), 'warning')}" if despite else ""
-            yield Row(
+            yield AuditRow(
                 at=logged.entry.at,
                 mark=Mark.WARNING if despite else Mark.FACT,
                 says=f"{said.signer} {verb} {request_text(case.request)}{how}",

@@ -16,7 +16,7 @@ _BEFORE_FORMULA: Final = re.compile(r"(?:\A|(?<=[;,]))(?=[\s'\"]*[=+\-@|%])")
 """Also after a separator: where a semicolon divides cells, a spreadsheet may not honour the quotes."""
 
 
-class Row(Value):
+class AuditRow(Value):
     """``says`` and ``details`` are our words; ``wrote``, and any cell, may be somebody else's."""
 
     at: datetime
@@ -34,7 +34,7 @@ class Row(Value):
         return plain({"at": self.at, "mark": self.mark, "says": self.says, **self.cells})
 
 
-def write_csv(columns: Sequence[str], rows: Iterable[Row]) -> Iterator[str]:
+def write_csv(columns: Sequence[str], rows: Iterable[AuditRow]) -> Iterator[str]:
     """Yield the lines of a table (RFC 4180), one for each row."""
     yield _write_line(["at", *columns, "says"])
     for row in rows:

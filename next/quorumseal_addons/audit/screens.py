@@ -12,7 +12,7 @@ from quorumseal.terminal.times import day_text, distance_text, time_text
 from quorumseal.terminal.words import count_text
 from quorumseal_addons.audit.audit import Audit
 from quorumseal_addons.audit.questions import QUESTIONS
-from quorumseal_addons.audit.rows import Row
+from quorumseal_addons.audit.rows import AuditRow
 from quorumseal_addons.audit.source import Source
 from quorumseal_addons.audit.summary import LIMITS, Summary, find_gaps
 
@@ -54,7 +54,7 @@ def draw_summary(screen: Screen, summary: Summary, audit: Audit, source: Source)
                 screen.command(GAP, source.command(f"ask {name}"))
 
 
-def draw_rows(screen: Screen, rows: Iterable[Row]) -> None:
+def draw_rows(screen: Screen, rows: Iterable[AuditRow]) -> None:
     for row in rows:
         screen.item(f"{day_text(row.at):>11}", row.says, mark=row.mark)
         for detail in row.details:

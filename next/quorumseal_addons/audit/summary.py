@@ -10,7 +10,7 @@ from quorumseal.value import Plain, Value, plain
 from quorumseal_addons.audit.audit import Audit
 from quorumseal_addons.audit.questions import QUESTIONS
 from quorumseal_addons.audit.release_answers import releases_in
-from quorumseal_addons.audit.rows import Row
+from quorumseal_addons.audit.rows import AuditRow
 
 LIMITS: Final = (
     "what the coordinator refused or dropped, such as a rejection: ask the signers",
@@ -24,7 +24,7 @@ class Summary(Value):
     """The answer of ``audit check``."""
 
     releases: int
-    to_explain: Mapping[str, tuple[Row, ...]]
+    to_explain: Mapping[str, tuple[AuditRow, ...]]
     """By question; the worst first."""
 
     @property

@@ -12,7 +12,7 @@ from quorumseal.kernel.entries import Revocation
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.record.attached import MISSING_FINDINGS, Attached
-from quorumseal.record.findings import Finding
+from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
 from quorumseal.record.marks import Mark
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.cases import Case
@@ -21,7 +21,6 @@ from quorumseal.terminal.foreign_text import visible
 from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value
 
-COLLEAGUE_WARNED: Final = "colleague-warned"
 _SAME_TO_THE_EYE: Final = str.maketrans("oli_-+", "011...")
 
 

@@ -6,7 +6,7 @@ from textwrap import dedent
 
 import pytest
 
-from quorumseal.record.findings import Finding
+from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
 from quorumseal.record.marks import Mark
 from quorumseal.terminal import layout
 from quorumseal.terminal.record_screen import Viewer, draw_list, draw_next, draw_record, draw_review
@@ -74,6 +74,13 @@ def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
 
         Approve it, or reject:  quorumseal approve widget@1.0
         """)
+
+
+def test_whoever_warned_is_not_blamed_for_lacking_the_echo_of_their_own_warning() -> None:
+    office = CarefulOffice()
+    office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
+    text = review(office, Finding(code=COLLEAGUE_WARNED, mark=Mark.ALARM, says="alice signed with warnings"))
+    assert ("✗ 1 warning." in text, "Ask why" in text) == (True, False)
 
 
 def test_there_is_no_all_clear() -> None:
