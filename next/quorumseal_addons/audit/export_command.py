@@ -35,7 +35,7 @@ Writes an audit pack into a new folder: the whole log and, for the period, what
 people wrote and found, bundles, records, tables and a summary.  Whoever has a
 trust file can check it offline.  It may name open holes, so share it with care.
 
-With --entries or --follow it writes the log's entries as lines of JSON instead."""
+With --entries or --follow it writes entries as lines of JSON instead."""
 
 
 def add_arguments(parser: ArgumentParser) -> None:

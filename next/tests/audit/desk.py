@@ -38,7 +38,8 @@ class AuditedOffice(CarefulOffice):
         return LogPage(origin=origin, start=0, entries=entries, checkpoint=self.checkpoint(), is_last=True)
 
     def items(self) -> Iterator[Item]:
-        yield from (*self.ended_logs, self.page(), *self.attachments.values())
+        yield from (*self.ended_logs, self.page())
+        yield from self.attachments.values()
 
 
 def run(line: str) -> Answer:

@@ -38,7 +38,12 @@ def test_plain_releases_need_no_explanation_and_the_answer_says_how_far_it_knows
 @pytest.mark.slow
 def test_one_command_says_all_that_people_bent(quarter: AuditedOffice) -> None:
     assert explained(quarter) == {
-        "keys": ["dan's key was reported lost or stolen: alice and bob blocked it; the root revoked it on 8 Mar 2024"],
+        "keys": [
+            (
+                "dan's key was reported lost or stolen: alice and bob blocked it; "
+                "the root revoked it on 8 Mar 2024"
+            )
+        ],
         "logs": ["alice and bob started a new log; the old one may have gone on"],
         "break-glass": [
             "alice and carol released widget@2.1 by break-glass: never ratified; its report is overdue",
@@ -51,7 +56,7 @@ def test_one_command_says_all_that_people_bent(quarter: AuditedOffice) -> None:
         "revocations": ["alice and carol revoked widget@1.0"],
         "lifts": ["alice and carol approved widget@1.0, and lifted the revocation of widget@1.0"],
         "extensions": ["rita extended widget@1.1 to 13 Jan 2024, 09:02 UTC"],
-    }  # fmt: skip
+    }
     answer = check(quarter)
     assert answer.exit == 3
     assert "scan may be waived" in answer.text

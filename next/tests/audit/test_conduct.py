@@ -129,14 +129,26 @@ def skip_daily_status(office: AuditedOffice) -> None:
 
 
 ATTACKS = [
-    (skip_veto_window, "veto-window", "committed the break-glass of widget@1.0, though a veto was open until"),
-    (count_late_approval, "admitted committed", "carol's approval of widget@1.0, though the deadline had passed"),
+    (
+        skip_veto_window,
+        "veto-window",
+        "committed the break-glass of widget@1.0, though a veto was open until",
+    ),
+    (
+        count_late_approval,
+        "admitted committed",
+        "carol's approval of widget@1.0, though the deadline had passed",
+    ),
     (count_blocked_key, "admitted committed", "with an approval by a blocked key"),
     (exceed_quota, "admitted", "the quota of break-glass was used up"),
     (take_other_bytes, "admitted", "approved with other bytes"),
     (withhold_commit, "withheld", "withheld the commit of widget@1.0"),
     (abort_despite_quorum, "aborted", "as expired, though that had its quorum"),
-    (lambda o: o.force("abort", {"ending": "rejected"}, o.ask()), "aborted", "as rejected, though that was still open"),
+    (
+        lambda o: o.force("abort", {"ending": "rejected"}, o.ask()),
+        "aborted",
+        "as rejected, though that was still open",
+    ),
     (ignore_veto, "left-open", "left widget@1.0 open, though that was rejected"),
     (ignore_deadline, "left-open", "though that was expired"),
     (ignore_successor, "left-open", "though that was superseded"),
@@ -149,7 +161,7 @@ ATTACKS = [
     (hurry_policy, "policy-early", "did not let a new policy wait"),
     (lambda o: o.force("commit", None, force_approvals(o, o.ask())), "status", "withheld a status entry"),
     (skip_daily_status, "status", "withheld a status entry"),
-]  # fmt: skip
+]
 
 
 @pytest.mark.slow

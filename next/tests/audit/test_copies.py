@@ -46,10 +46,13 @@ def forgeries() -> dict[str, list[Item]]:
         "no entry at all": [replace(page, entries=(first, b"junk"))],
         "another time": [replace(page, entries=(first, *middle, last.replace(b"09:01:00", b"09:01:01")))],
         "more than is signed": [page, replace(page, entries=(last,), checkpoint=b"")],
-        "a stranger's checkpoint": [replace(office.page(), checkpoint=b""), replace(page, checkpoint=sign_checkpoint(office.state.checkpoint, secret("bob")))],
+        "a stranger's checkpoint": [
+            replace(office.page(), checkpoint=b""),
+            replace(page, checkpoint=sign_checkpoint(office.state.checkpoint, secret("bob"))),
+        ],
         "an unsigned old log": [replace(page, checkpoint=b""), office.page()],
         "another root": [AuditedOffice(root=replace(ROOT, organisation="acme", notes={"other": 1})).page()],
-    }  # fmt: skip
+    }
 
 
 def test_a_copy_that_was_changed_or_made_up_gets_no_answer() -> None:

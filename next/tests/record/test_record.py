@@ -57,20 +57,50 @@ REPORT, RATIFY = "report alice carol rita", f"ratify {PEOPLE}"
 STORIES = [
     ("asked", asked(), "waiting", "decide alice bob carol dan"),
     ("half approved", lambda o: o.approve(o.ask(), "alice"), "waiting", "decide carol dan"),
-    ("blocked people are not awaited", then(asked(), lambda o: o.block("dan", "alice bob")), "waiting", "decide alice bob carol"),
+    (
+        "blocked people are not awaited",
+        then(asked(), lambda o: o.block("dan", "alice bob")),
+        "waiting",
+        "decide alice bob carol",
+    ),
     ("no witness yet", released(witness=""), "approved", "witness alice bob carol"),
-    ("a blocked witness", then(released(witness=""), lambda o: o.block("bob", "alice carol")), "approved", "witness alice carol"),
+    (
+        "a blocked witness",
+        then(released(witness=""), lambda o: o.block("bob", "alice carol")),
+        "approved",
+        "witness alice carol",
+    ),
     ("witnessed", released(), "published", ""),
-    ("another waits for a witness", then(released(), lambda o: o.release("2.0", witness="")), "published", ""),
+    (
+        "another waits for a witness",
+        then(released(), lambda o: o.release("2.0", witness="")),
+        "published",
+        "",
+    ),
     ("never witnessed", then(released(witness=""), later(8)), "expired", f"ask-again {PEOPLE}"),
-    ("and asked again", then(released(witness=""), later(8), asked()), "waiting", "decide alice bob carol dan"),
+    (
+        "and asked again",
+        then(released(witness=""), later(8), asked()),
+        "waiting",
+        "decide alice bob carol dan",
+    ),
     ("vetoed", lambda o: o.reject(o.ask(), "carol"), "rejected", ""),
     ("cancelled", lambda o: o.reject(o.ask(), "rita"), "cancelled", ""),
     ("too late", then(asked(), later(4)), "expired", ""),
-    ("cut short by a policy", then(asked(), lambda o: o.change(signers=POLICY.signers[:-1])), "cancelled", ""),
+    (
+        "cut short by a policy",
+        then(asked(), lambda o: o.change(signers=POLICY.signers[:-1])),
+        "cancelled",
+        "",
+    ),
     ("veto window", lambda o: o.approve(o.ask("rita", "break-glass")), "waiting", "veto bob dan"),
     ("break-glass", released("break-glass"), "published", f"{REPORT}; {RATIFY}"),
-    ("being ratified", then(released("break-glass"), asked()), "published", f"{REPORT}; decide alice bob carol dan"),
+    (
+        "being ratified",
+        then(released("break-glass"), asked()),
+        "published",
+        f"{REPORT}; decide alice bob carol dan",
+    ),
     ("lapsed", then(released("break-glass"), later(3)), "lapsed", f"{REPORT}; {RATIFY}"),
     ("ratified", then(released("break-glass"), released(), later(3)), "published", REPORT),
     ("held", then(released(), released("hold")), "held", ""),
@@ -84,17 +114,17 @@ STORIES = [
     ("a lost release is revoked", then(forget, released("revoke")), "revoked", ""),
     ("a lost release is held", then(forget, released("hold")), "held", ""),
     ("and was held", then(forget, released("hold"), later(3)), "expired", ""),
-]  # fmt: skip
+]
 
 
 @pytest.mark.slow
-@for_each_row("_title, story, state, next_steps", STORIES, ids=lambda row: row[0])
+@for_each_row("title, story, state, next_steps", STORIES, ids=lambda row: row[0])
 def test_a_record_says_how_a_release_stands_and_who_can_do_what(
-    _title: str, story: Callable[[CarefulOffice], object], state: str, next_steps: str
+    title: str, story: Callable[[CarefulOffice], object], state: str, next_steps: str
 ) -> None:
     story(office := CarefulOffice())
     record = office.record()
-    assert (record.verdict.state, steps(record)) == (state, next_steps)
+    assert (record.verdict.state, steps(record)) == (state, next_steps), title
     assert json.dumps(plain(record))
 
 

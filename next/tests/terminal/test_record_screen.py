@@ -46,7 +46,8 @@ def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
     asked = office.ask(notes=office.because("Faster start-up."))
     office.approve(asked, "alice", notes=office.found(SCRIPT, BUILT, why="Our helper"))
     address = Finding(code="address", mark=Mark.WARNING, says="A new address", quotes=("https://x.example",))
-    assert review(office, BUILT, address) + drawn(lambda s: draw_next(s, office.record(), CAROL)) == dedent("""\
+    last = drawn(lambda screen: draw_next(screen, office.record(), CAROL))
+    assert review(office, BUILT, address) + last == dedent("""\
         ○ widget 1.0 waits for you or dan; ends in 2 days
         ✗ 2 warnings. Ask before you approve.
 
