@@ -33,7 +33,7 @@ from quorumseal_addons.audit.summary import Summary, summary_json
 ABOUT: Final = """\
 Writes an audit pack into a new folder: the whole log and, for the period, what
 people wrote and found, bundles, records, tables and a summary.  Whoever has a
-trust file can check it offline.  It may name open holes, so share it with care.
+trust file can check it offline.  It may name open holes: share it with care.
 
 With --entries or --follow it writes entries as lines of JSON instead."""
 
