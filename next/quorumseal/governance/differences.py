@@ -10,6 +10,7 @@ from datetime import timedelta
 from operator import itemgetter
 from typing import Final
 
+from quorumseal.governance.drafts import ROOT_ROLE
 from quorumseal.governance.plan import EVERYONE, witness_owner
 from quorumseal.governance.words import (
     all_of,
@@ -59,6 +60,7 @@ def compare_policies(old_root: Root, old: Policy, new_root: Root, new: Policy) -
         *_log(old, new),
         *_release_keys(old, new),
         *_terms(terms_of(old), terms_of(new)),
+        *_unreadable(old_root, old, new_root, new),
         *_changed("holds until", expiry_text(old.expires), expiry_text(new.expires)),
     )
 
@@ -217,3 +219,17 @@ def _terms(was: Terms, now: Terms) -> Iterator[Difference]:
     }
     for about, text_of in _TERMS.items():
         yield from _changed(about, text_of(was), text_of(now), weakens=weaker.get(about, False))
+
+
+def _unreadable(old_root: Root, old: Policy, new_root: Root, new: Policy) -> Iterator[Difference]:
+    """No agent of ours signs these, but a root may have used another program."""
+
+    def rest(root: Root, policy: Policy) -> object:
+        notes = None if policy.notes == terms_of(policy).to_json() else policy.notes
+        members = [(each.name, each.machine, each.roles) for each in root.signers]
+        odd = [each for each in members if each[1:] != (False, frozenset({ROOT_ROLE}))]
+        checks = [need for need in root.quorum if need.checks or need.role != ROOT_ROLE]
+        return notes, root.notes, odd, checks
+
+    if rest(old_root, old) != rest(new_root, new):
+        yield Difference("besides", "something changes that no policy.toml can say", weakens=True)

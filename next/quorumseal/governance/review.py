@@ -134,7 +134,7 @@ def _consequences(proposal: Proposal, state: LogState, at: datetime) -> Iterator
     policy = proposal.policy
     if policy.log.origin != state.policy.log.origin:
         count = count_text(len(proposal.inherited), "release or revocation", "releases and revocations")
-        yield f"The old log ends for good. The new one takes over what this machine knows: {count}"
+        yield f"The old log ends. The new one takes over what this machine knows: {count}"
     if state.open:
         opened = names_text(f"{each.request.product}@{each.request.version}" for each in state.open.values())
         if must_wait(policy, proposal.root or state.root, state, at=at):

@@ -28,11 +28,9 @@ def requesters_of(rule: Rule, signers: Iterable[Signer]) -> list[str]:
 
 
 def asking_in_vain(rule: Rule, signers: Iterable[Signer]) -> list[str]:
-    """Return those requesters whose requests can never get their quorum."""
+    """Return those who may ask, and without whom the seats cannot be filled.  With them, they can."""
     listed = list(signers)
     asking = requesters_of(rule, listed)
-    if not can_be_filled(rule, listed):
-        return asking
     return [] if rule.requester_counts else [each for each in indispensable(rule, listed) if each in asking]
 
 

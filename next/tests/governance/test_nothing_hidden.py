@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Change every field of a root and a policy, in every way: it is refused, or the screen is another."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Any
+
+import pytest
+
+from quorumseal.governance.checks import check_change, check_founding
+from quorumseal.governance.description import describe
+from quorumseal.governance.differences import compare_policies
+from quorumseal.governance.words import expiry_text
+from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.policy import Policy, ReleaseKey, Root
+from quorumseal.proofs.strict_json.document import JsonValue
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.refusal import Refusal
+from quorumseal.rules.proposals import Proposal
+from quorumseal.value import replace
+from tests.governance.acme import GovernedOffice, first_proposal, with_policy
+from tests.stage.documents import START, names
+from tests.stage.keys import key
+
+pytestmark = pytest.mark.slow
+
+_ALIKE = ("bob", "carol", "dan", "pat", "rita", "acme/bob", "acme/carol", "acme/dan", "acme/rita")
+"""Mutants of alice and of ci stand for theirs."""
+_HIDDEN: JsonValue = {"x": 1}
+_TEXTS = (
+    *("mallory", "dan", "security", "everyone", "hold", "acme/mallory", "acme/ci", digest_of(b"other")),
+    *(
+        "2027-09-01T00:00:00.000Z",
+        "2027-06-01",
+        "10:00",
+        "5d",
+        "sunday",
+        "Europe/Lisbon",
+        key("mallory").public,
+    ),
+)
+_NEW_ITEMS: tuple[Any, ...] = (
+    *_TEXTS,
+    key("mallory").to_json(),
+    {"name": "mallory", "machine": True, "roles": ["security"], "keys": [key("mallory").to_json()]},
+    {"name": "dan", "machine": False, "roles": ["root"], "keys": [key("dan").to_json()]},
+    {"name": "acme/ci", "key": key("ci/witness").to_json()},
+    {"name": "alice", "key": key("mallory").to_json()},
+    {"key": key("mallory").to_json(), "products": ["widget"]},
+    {"id": key("mallory").id, "good_until": digest_of(b"")},
+    {"role": "managers", "threshold": 1, "checks": []},
+)
+
+
+def mutants(value: JsonValue, path: str = "") -> Iterator[tuple[str, JsonValue]]:
+    if isinstance(value, dict):
+        yield from ((f"{path}.{name}", {**value, name: _HIDDEN}) for name in ("notes", "hidden"))
+        for name, each in value.items():
+            yield from ((where, {**value, name: new}) for where, new in mutants(each, f"{path}.{name}"))
+    elif isinstance(value, list):
+        yield from ((path, [*value, new]) for new in _NEW_ITEMS)
+        for index, each in enumerate(value):
+            if isinstance(each, dict) and each.get("name") in _ALIKE:
+                continue
+            yield path, [*value[:index], *value[index + 1 :]]
+            yield from (
+                (where, [*value[:index], new, *value[index + 1 :]]) for where, new in mutants(each, path)
+            )
+    elif isinstance(value, int):
+        yield from (
+            (path, new) for new in ([not value] if isinstance(value, bool) else [value - 1, value + 1])
+        )
+    else:
+        yield from ((path, new) for new in _TEXTS if new != value)
+
+
+def mutated(proposal: Proposal) -> Iterator[tuple[str, Proposal]]:
+    assert proposal.root is not None
+    for path, value in mutants(proposal.policy.to_json(), "policy"):
+        with suppress(Refusal):
+            if (payload := write_payload(Policy.read(Fields(value)))) != proposal.policy_payload:
+                yield path, replace(proposal, policy_payload=payload)
+    for path, value in mutants(proposal.root.to_json(), "root"):
+        with suppress(Refusal):
+            if (payload := write_payload(Root.read(Fields(value)))) != proposal.root_payload:
+                yield path, with_policy(replace(proposal, root_payload=payload), root=digest_of(payload))
+
+
+def test_a_founding_has_no_field_that_its_founders_do_not_see() -> None:
+    def screen(proposal: Proposal) -> object:
+        roots = [
+            check_founding(proposal, "acme", each, (key(each), key(f"{each}/witness")), at=START)
+            for each in ("alice", "ci")
+        ]
+        return describe(roots[0], proposal.policy), expiry_text(proposal.policy.expires)
+
+    honest, unseen, seen = screen(first_proposal()), set[str](), set[str]()
+    for path, proposal in mutated(first_proposal()):
+        with suppress(Refusal):
+            (unseen if screen(proposal) == honest else seen).add(path)
+    assert unseen == {"policy.log.key.public", "policy.log.origin"}, "these are the coordinator's own"
+    assert {"policy.notes.drill", "policy.rules.quorum.threshold", "root.quorum.threshold"} <= seen
+
+
+def test_a_change_has_no_field_that_is_neither_said_nor_refused() -> None:
+    office = GovernedOffice()
+    office.change(release_keys=(ReleaseKey(key=key("release"), products=names("gadget")),))
+    office.grant(revoke=names("dan"))
+    state, honest = office.state, office.wish(renew_root=True)
+    assert honest.root is not None
+    said, unsaid, taken = (
+        compare_policies(state.root, state.policy, honest.root, honest.policy),
+        set[str](),
+        set[str](),
+    )
+    for path, proposal in mutated(honest):
+        if compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy) == said:
+            unsaid.add(path)
+            with suppress(Refusal):
+                check_change(proposal, office.memory, at=office.now)
+                taken.add(path)
+    assert taken == {"policy.notes.at_once"}, "the review says what becomes of open requests"
+    # Auditors read differences without the checks.  These are the past, which every witness checks.
+    assert unsaid - taken == {"policy.history", "policy.root", "policy.seen", "root.previous"}

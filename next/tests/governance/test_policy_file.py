@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0
+from datetime import UTC, datetime
+
+import pytest
+
+from quorumseal.governance.commented_file import write_plan
+from quorumseal.governance.drafts import Past, draft, keyring_of
+from quorumseal.governance.founding import read_founders, suggest_policy_file
+from quorumseal.governance.plan import plan_of
+from quorumseal.governance.policy_file import read_plan
+from tests.governance.acme import FILE, JOINED, first_proposal, refusal_of
+from tests.stage.documents import START
+
+TOP = 'organisation = "acme"'
+
+
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("", ""),
+        (TOP, f"{TOP}\ndrill = true\nexpires = 2027-06-01T10:30:00.5+02:00"),
+        ("[root]", '[witnesses]\nmembers = ["ci", "bob"]\nthreshold = 2\n[root]'),
+        (
+            "[terms]",
+            '[terms]\nveto_window = "0s"\ndeadline = "8bh"\nreport_within = "90m"\nmax_extensions = 0',
+        ),
+        ("pat = []", 'pat = ["on.call", "everyone"]\n"p.t" = []'),
+    ],
+)
+def test_a_policy_that_is_written_and_read_again_has_the_same_bytes(old: str, new: str) -> None:
+    file = FILE.replace(old, new).replace('["pat"]', '["pat", "p.t"]' if "p.t" in new else '["pat"]')
+    first = first_proposal(file)
+    assert first.root is not None
+    written = write_plan(plan_of(first.root, first.policy))
+    assert draft(read_plan(written), keyring_of(first.policy), Past(), at=START) == first
+    assert "SHA256" not in written
+    assert max(map(len, written.splitlines())) <= 80
+
+
+def test_a_date_is_its_first_instant_and_none_is_a_year_from_now() -> None:
+    assert read_plan(f"expires = 2027-06-01\n{FILE}").expires == datetime(2027, 6, 1, tzinfo=UTC)
+    assert first_proposal().policy.expires == datetime(2028, 1, 4, tzinfo=UTC)
+
+
+def test_people_and_machines_are_invited_but_nobody_who_has_no_keys() -> None:
+    assert read_founders(FILE) == ("acme", JOINED)
+
+
+def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
+    plan = read_plan(FILE.replace('members = ["alice", "bob", "carol"]\nthreshold = 2', ""))
+    assert (sorted(plan.root), plan.root_threshold) == (["alice", "bob", "carol", "dan", "rita"], 3)
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "says"),
+    [
+        ("[root]", "[root", "not TOML: Expected ']' at the end of a table declaration (at line 13"),
+        ("pat = []", "pat = " + "[" * 5000, "not TOML"),
+        (TOP, "", "organisation is missing"),
+        ("threshold = 2", "treshold = 2", "root.treshold is not a known field"),
+        ("threshold = 2", "threshold = 0", "root.threshold: expected an integer, 1 to 64, got 0"),
+        ("threshold = 2", "threshold = 1.5", "root.threshold: expected an integer"),
+        ("pat = []", "Pat = []", "people.Pat: expected a name"),
+        ("pat = []", 'pat = ["\\u001b[2J"]', "got '\\x1b[2J'"),
+        ('action = "revoke"', 'action = "recall"', "rule 2, action: expected one of release, revoke"),
+        ("{ everyone = 2 }", "{}", "rule 2, quorum must name 1 to 10 roles"),
+        (
+            "{ everyone = 2 }",
+            "{ everyone = 1 }",
+            "rule 2, quorum must have two seats, or one person could revoke",
+        ),
+        ('products = ["gadget"]', "products = []", "rule 3, products must name a product"),
+        ("checks = { security", "checks = { legal", "rule 3, checks.legal: this role is not in the quorum"),
+        ('veto = ["security"]', 'lasts = "1d"', "rule 1, lasts: only break-glass and hold"),
+        ('"2d"', '"15d"', "rule 3, lasts: expected at most 14d"),
+        ('"2d"', '"2bd"', "rule 3, lasts: this runs by the clock"),
+        ("[terms]", '[terms]\ndeadline = "soon"', "terms.deadline: write a time such as"),
+        ("[terms]", "[terms]\nagents = []", "terms.agents is not a known field"),
+        ("[calendar]", '[calendar]\nzones = "UTC"', "calendar.zones is not a known field"),
+        ("[calendar]", '[calendar]\nzone = "Mars/Olympus"', "there is no time zone Mars/Olympus"),
+        (TOP, f'{TOP}\nexpires = "next year"', "expires: write a date like"),
+        (TOP, f'{TOP}\nexpires = "2027-13-01T00:00+00:00"', "expires: there is no such date"),
+        ('ci = ["managers"]', "ci = []\nbob = []", "bob is among the people and among the machines"),
+        ('"bob", "carol"]', '"bob", "ci"]', "[root] names ci, but there is no such person"),
+        (
+            'veto = ["security"]',
+            'veto = ["legal"]',
+            "release of gadget or widget names legal, but nobody has",
+        ),
+        ("pat = []", 'pat = ["anybody"]', "would look like everyone"),
+        ('action = "revoke"', 'action = "release"', "There are 2 rules for a release of gadget"),
+        ('action = "release"', 'action = "hold"', "No rule is for a release"),
+        (
+            '"bob", "carol"]',
+            '"pat"]',
+            "root is 2, but 1 would have keys: the policy could never change again",
+        ),
+        ("[root]", "[witnesses]\nthreshold = 6\n[root]", "but 5 would have keys: nothing could be published"),
+        ('requesters = ["managers"]', "requesters = []", "Nobody could ask for a release"),
+        ("{ everyone = 2 }", "{ everyone = 6 }", "Too few could approve a revoke"),
+        ("{ everyone = 2 }", "{ managers = 2 }\nrequesters = ['managers']", "Too few could approve a revoke"),
+        (
+            "{ everyone = 2 }\nrequester_counts = true",
+            "{ security = 2 }\nrequesters = ['security']",
+            "also needed",
+        ),
+    ],
+    ids=lambda text: text[:30],
+)
+def test_a_mistake_gets_a_sentence_with_its_place(old: str, new: str, says: str) -> None:
+    assert old in FILE
+    assert says in refusal_of(lambda: read_founders(FILE.replace(old, new)))
+
+
+def test_a_large_team_names_as_many_witnesses_as_there_is_room_for() -> None:
+    file = suggest_policy_file("acme", ["widget"], {f"p{number}": {"staff"} for number in range(70)})
+    assert len(read_founders(file)[1]) == 70
+    assert "64 witnesses" in refusal_of(
+        lambda: read_founders(file.replace("[witnesses]\n", "[witnesses]\n#"))
+    )

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+import pytest
+
+from quorumseal.governance.changes import Wishes, draft_change
+from quorumseal.governance.founding import draft_log_change
+from quorumseal.governance.policy_file import read_plan
+from quorumseal.governance.review import Review, awaited_text, review_change
+from quorumseal.governance.words import code_of, fingerprint
+from quorumseal.rules.proposals import Proposal
+from tests.governance.acme import FILE, GovernedOffice, enrolment, with_policy
+from tests.stage.documents import DAY, names, revoked_keys
+from tests.stage.keys import key
+
+
+def review(office: GovernedOffice, proposal: Proposal) -> Review:
+    return review_change(proposal, office.memory, at=office.now)
+
+
+def test_the_releases_that_needed_a_stolen_key_or_its_witness_are_named() -> None:
+    office = GovernedOffice()
+    office.release("1.0")
+    office.wait(DAY)
+    theft = office.now
+    office.release("1.1")
+    office.release("1.2", by="alice dan")
+    office.release("1.3", by="alice dan", witness="carol")
+    office.block("carol", "alice bob")
+    said = review(office, office.signed(office.wish(enrolment("carol/2"), since=theft), "bob"))
+    assert (said.void, said.signed_by) == (("widget@1.1", "widget@1.3"), ("bob",))
+    assert said.facts == (
+        "The revoked keys of carol still count up to the release of widget 1.0 on 4 Jan 2027, 09:01 UTC",
+    )
+    assert said.warnings == ("These become void until they are approved afresh: widget@1.1 and widget@1.3",)
+    assert said.unknowns == ("Whether the new keys are really those of carol: have them read out in a call",)
+    office.grant(since=theft)
+    said = review(office, office.wish(revoke=names("carol"), since=theft - 2 * DAY))
+    assert (said.void, said.facts) == (
+        ("widget@1.0",),
+        ("The revoked keys of carol count for nothing that they ever signed",),
+    )
+
+
+def test_it_warns_of_a_blocked_key_that_stays_and_of_one_that_comes_back() -> None:
+    office = GovernedOffice()
+    office.grant(remove=names("dan"))
+    returning = office.wish(enrolment("dan", agent="dan/2"), add={"dan": names("security")})
+    office.block("rita", "alice bob")
+    assert review(office, returning).warnings == (
+        "It does not revoke the blocked keys of rita, so consumers go on trusting them",
+        f"dan gets a key that dan had before: {fingerprint(key('dan'))}",
+    )
+
+
+def test_it_gives_only_advice_that_is_new() -> None:
+    office = GovernedOffice()
+    assert (
+        "Too few have keys for a release of gadget or widget"
+        in review(office, office.wish(revoke=names("carol dan"))).warnings
+    )
+    office.grant(revoke=names("carol dan"))
+    assert (
+        review(
+            office,
+            with_policy(office.wish(), revoked_keys=office.state.policy.revoked_keys + revoked_keys("x")),
+        ).warnings
+        == ()
+    )
+
+
+def test_it_says_what_becomes_of_open_requests_and_of_the_log() -> None:
+    office = GovernedOffice()
+    office.ask()
+    assert review(office, office.wish(renew=True)).facts == (
+        "It waits until the open requests have ended: widget@1.0",
+    )
+    said = review(
+        office,
+        draft_log_change(office.state, office.store, origin="acme/2", log_key=key("log"), at=office.now),
+    )
+    assert said.facts == (
+        "The old log ends. The new one takes over what this machine knows: 0 releases and revocations",
+        "It ends the open requests, which must be made again: widget@1.0",
+    )
+    assert said.unknowns == ("Whether your operator asks for this change of the log: call them",)
+
+
+@pytest.mark.parametrize(
+    ("members", "by", "awaited"),
+    [
+        ("alice bob carol", "", "2 of alice, bob and carol"),
+        ("alice bob carol", "alice", "bob or carol"),
+        ("alice bob carol", "alice carol", ""),
+        ("alice bob", "alice", "bob"),
+        ("alice dan rita", "alice", "bob or carol, and for dan or rita"),
+        ("alice dan rita", "alice bob", "dan or rita"),
+    ],
+)
+def test_the_proposer_is_told_who_must_sign_in_the_old_root_and_in_the_new(
+    members: str, by: str, awaited: str
+) -> None:
+    office = GovernedOffice()
+    plan = read_plan(FILE.replace('["alice", "bob", "carol"]', str(members.split())))
+    proposal = office.signed(draft_change(plan, Wishes(), [], office.memory, at=office.now), by)
+    assert awaited_text(proposal, office.state) == awaited
+
+
+def test_nobody_waits_for_a_blocked_key() -> None:
+    office = GovernedOffice()
+    office.block("carol", "alice bob")
+    assert awaited_text(office.signed(office.wish(enrolment("carol/2")), "alice"), office.state) == "bob"
+
+
+def test_the_code_is_the_whole_digest() -> None:
+    assert code_of("sha256:" + "0123456789abcdef" * 4) == " ".join(["0123 4567 89ab cdef"] * 4)

@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A parcel is believed no more than a coordinator, so these lies come in parcels."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.cli.main import main
+from quorumseal.governance.founding import draft_founding, suggest_policy_file
+from quorumseal.governance.words import code_of
+from quorumseal.rules.proposals import Proposal, open_enrolment
+from quorumseal.terminal.layout import Look
+from quorumseal.value import replace
+from quorumseal.wire.invitations import Invitation
+from quorumseal.wire.link import LogPage
+from quorumseal.wire.parcels import Item, SignedItem, read_parcel, write_parcel
+from signer_agent.signing.statements import now
+from tests.governance.acme import enrolment, with_policy
+from tests.stage.documents import DAY
+from tests.stage.keys import key
+from tests.stage.office import Office
+
+LINE = str(
+    Invitation(name="alice", organisation="acme", address="coordinator.acme.example:7443", code=bytes(16))
+)
+THREE = {"alice": {"engineering"}, "bob": {"security"}, "carol": {"release"}}
+
+
+class Founder:
+    def __init__(self, folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
+        self.folder, self.capsys, self.screen = folder, capsys, ""
+        self.trust_file, self.out = folder / "home" / "trust.json", folder / "out"
+        assert self.join([], LINE, "--new-key", "--no-passphrase", "--yes") == 0
+        [item] = read_parcel(str(self.out))
+        assert isinstance(item, SignedItem)
+        self.enrolment = open_enrolment(item.envelope)
+
+    def join(self, items: list[Item], *words: str) -> int:
+        self.out.unlink(missing_ok=True)
+        write_parcel(str(self.folder / "in"), items)
+        files = ["--home", self.folder / "home", "--from", self.folder / "in", "--out", self.out]
+        code = main(["join", *words, *map(str, files)])
+        self.screen = "".join(self.capsys.readouterr())
+        return code
+
+    def founding(self, **changes: Any) -> Proposal:
+        enrolled = [replace(self.enrolment, **changes), enrolment("bob"), enrolment("carol")]
+        file = suggest_policy_file("acme", ["widget"], THREE)
+        return draft_founding(file, enrolled, origin="acme/1", log_key=key("log"), at=now())
+
+
+@pytest.fixture
+def alice(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Founder:
+    return Founder(tmp_path, capsys)
+
+
+def log_of(office: Office) -> list[Item]:
+    entries, origin = tuple(each.entry.data for each in office.store.entries), office.state.policy.log.origin
+    return [LogPage(origin=origin, start=0, entries=entries, checkpoint=office.checkpoint(), is_last=True)]
+
+
+def test_a_founder_signs_the_code_that_was_agreed_on_and_pins_nothing_yet(alice: Founder) -> None:
+    honest = alice.founding()
+    assert alice.join([honest], "--yes", "--code", code_of(honest.policy.digest).upper()) == 0
+    [signed] = read_parcel(str(alice.out))
+    assert isinstance(signed, Proposal)
+    assert (len(signed.root_signatures), signed.policy_payload) == (1, honest.policy_payload)
+    assert "No code was compared" not in alice.screen
+    assert not alice.trust_file.exists()
+
+
+def test_the_founding_screen_fits_thirty_lines_of_eighty_columns(
+    alice: Founder, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("quorumseal.terminal.screen.look_of", lambda *_: Look(width=79))
+    assert alice.join([alice.founding()], "--yes") == 0
+    assert len(alice.screen.splitlines()) <= 30
+    assert "any 2 of alice, bob and carol can change everything" in alice.screen
+    assert "No code was compared" in alice.screen
+
+
+def test_nothing_is_signed_that_is_not_ones_own_whole_and_confirmed(alice: Founder) -> None:
+    honest = alice.founding()
+    lies = [
+        (alice.founding(key=key("mallory")), ["--yes"], "proposal.unsafe"),
+        (alice.founding(agent_key=key("mallory")), ["--yes"], "proposal.unsafe"),
+        (with_policy(honest, notes={"hidden": True}), ["--yes"], "["),
+        (replace(honest, policy_payload=b"{}"), ["--yes"], "format.unknown"),
+        (honest, ["--yes", "--code", code_of(honest.policy.digest)[:20]], "join.code"),
+        (honest, ["--yes", "--code", ""], "join.code"),
+        (honest, [], "usage.no_terminal"),
+    ]
+    for proposal, words, code in lies:
+        assert alice.join([proposal], *words) in (2, 3)
+        assert code in alice.screen
+        assert not alice.out.exists()
+
+
+def test_another_log_than_the_founding_that_was_signed_is_not_pinned_unasked(alice: Founder) -> None:
+    honest, other = alice.founding(), Office(at=now() - DAY)
+    assert alice.join([honest], "--yes") == 0
+    assert alice.join(log_of(other)) == 2
+    assert "It lists keys for alice that are not in this home" in alice.screen
+    assert alice.join(log_of(other), "--yes", "--code", code_of(honest.policy.digest)) == 3
+    assert not alice.trust_file.exists()
+
+
+def test_a_newcomer_compares_the_policy_in_force_and_pins_the_first_root(alice: Founder) -> None:
+    office = Office(at=now() - DAY)
+    first = office.state
+    office.change(root=first.root)
+    assert alice.join(log_of(office), "--yes", "--code", first.policy.digest) == 3
+    assert alice.join(log_of(office), "--yes", "--code", office.state.policy.digest) == 0
+    assert first.root.digest in alice.trust_file.read_text()
+    assert alice.join(log_of(office), "--code", "0" * 64) == 3
+
+
+def test_a_home_serves_one_name(alice: Founder) -> None:
+    assert alice.join([], LINE.replace("alice", "bob"), "--yes") == 2
+    assert "is the home of alice of acme" in alice.screen

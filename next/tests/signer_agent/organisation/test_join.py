@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+import shutil
+import subprocess
+
+import pytest
+
+from tests.stage.team import OPERATOR, Team
+
+pytestmark = pytest.mark.slow
+
+PLAIN = "--no-passphrase --yes"
+
+
+def invite_two(team: Team) -> dict[str, str]:
+    plan = "acme --product widget --signer alice=engineering --signer bob=security"
+    answer = team.run(
+        OPERATOR, f"coordinator init {plan} --address {team.address} --listen {team.address} --json"
+    )
+    team.serve()
+    return dict(answer.json["invitations"])
+
+
+def test_founders_join_with_their_own_keys_and_go_on_where_they_were(team: Team) -> None:
+    if shutil.which("ssh-keygen") is None:
+        pytest.skip("an own SSH key, for want of ssh-keygen")
+    lines, own = invite_two(team), team.machine("alice") / ".ssh" / "id_ed25519"
+    own.parent.mkdir()
+    made = subprocess.run(
+        ["ssh-keygen", "-t", "ed25519", "-N", "", "-f", own], capture_output=True, text=True, check=True
+    )
+    waiting = team.run("alice", f"join {lines['alice']} --yes --no-wait --json").json
+    assert (waiting["done"], waiting["awaited"]) == (False, ["bob"])
+    assert waiting["key"] in made.stdout
+
+    assert team.run("thief", f"join {lines['alice']} {PLAIN}", ends=3).code == "invitation.used"
+    assert team.run("bob", f"join {lines['bob']} --yes", ends=2).code == "usage.no_terminal"
+    assert team.run("bob", f"join {lines['bob']} --key {own} --yes", ends=3).code == "key.taken"
+    (team.machine("bob") / "secret").write_text("correct horse\n")
+    (team.machine("bob") / "secret").chmod(0o600)
+    (team.machine("bob") / "line").write_text(lines["bob"])
+    with (team.machine("bob") / "line").open() as line:
+        bob = team.spawn("bob", "join - --new-key --passphrase-file secret --yes", stdin=line)
+    assert bob.stdout is not None
+    assert any("Waiting for alice to sign" in each for each in bob.stdout)
+    founded = team.run("alice", f"join {lines['alice']} --yes").text
+    team.finish(bob)
+    assert "Break-glass needs 2 people, no fewer than a release" in founded
+    assert "quorumseal verify FILE --trust trust.json --product widget" in founded
+    assert team.run("bob", "policy show --trust").out == team.run("alice", "policy show --trust").out
+
+
+def test_a_founder_joins_across_an_air_gap(team: Team) -> None:
+    lines, stick = invite_two(team), team.machine("stick")
+    team.run("alice", f"join {lines['alice']} {PLAIN} --no-wait")
+    team.run("bob", f"join {lines['bob']} {PLAIN} --out {stick}/keys")
+    team.run("alice", f"submit {stick}/keys")
+    team.run("alice", f"fetch --log {stick}/proposed")
+    team.run("bob", f"join --yes --from {stick}/proposed --out {stick}/signed")
+    team.run("alice", f"submit {stick}/signed")
+    team.run("alice", "join --yes")
+    team.run("alice", f"fetch --log {stick}/log")
+    assert team.run("bob", f"join --from {stick}/log --json").json["listed"]
+
+
+def test_newcomers_compare_the_code_and_count_once_the_root_has_listed_them(team: Team) -> None:
+    team.found()
+    code = team.run("alice", "policy show --json").json["code"]
+    for name, option in (("ida", "--auditor"), ("ci", "")):
+        line = team.run(OPERATOR, f"coordinator invite {name} {option} --json").json["invitation"]
+        joined = team.run(name, f"join {line} {PLAIN} --code '{code}' --json").json
+        assert (joined["listed"], joined["key"] is None) == (False, name == "ida")
+    keys = team.run("ci", "join --json").json
+    assert team.run("ci", "policy edit --add ci --yes", ends=3).code == "proposal.not_yours"
+    assert team.run("bob", "policy sign --yes --json").json["proposal"] is None
+
+    proposed = team.run("alice", "policy edit --add ci=builders --machine --yes").text
+    assert all(each in proposed for each in (keys["key"], keys["agent_key"], "It waits for bob or carol"))
+    assert "It waits for bob or carol" in team.run("alice", "policy sign").text
+    assert team.run("carol", f"policy sign {proposed.split()[-1]} --yes --json").json["adopted"]
+    assert team.run("ci", "join --json").json["listed"]
+    assert "ci (builders)" in team.run("ida", "policy show").text
+
+
+def test_a_home_that_has_joined_moves_to_a_new_log_and_keeps_its_root(team: Team) -> None:
+    team.found().release("1.0")
+    trust = team.run("alice", "policy show --trust").out
+    team.run("alice", f"fetch --log {team.machine('next')}/log")
+    team.stop()
+    assert "can change everything" in team.run("bob", "policy show").text
+    place = f"--address {team.address} --listen {team.address}"
+    lines = team.run("next", f"coordinator restore log --new-log {place} --json").json["invitations"]
+    team.serve("next")
+    assert "The old log ends" in team.run("alice", f"join {lines['alice']} --yes").text
+    assert team.run("bob", f"join {lines['bob']} --yes --json").json["adopted"]
+    team.run("carol", f"join {lines['carol']}")
+    team.release("1.1")
+    assert team.run("alice", "policy show --trust").out == trust

@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+from datetime import UTC, datetime
+
+import pytest
+
+from tests.governance.acme import FILE
+from tests.stage.team import OPERATOR, Team
+
+pytestmark = pytest.mark.slow
+
+
+def test_a_file_is_checked_before_anybody_has_joined(team: Team) -> None:
+    file = team.machine(OPERATOR) / "policy.toml"
+    file.write_text(FILE)
+    assert "policy.toml could found acme" in team.run(OPERATOR, "policy check policy.toml").text
+    file.write_bytes(b"\xff\x1b[2J")
+    assert team.run(OPERATOR, "policy check policy.toml", ends=3).code == "policy.mistake"
+
+
+def test_a_policy_is_edited_checked_and_signed_once_no_request_is_open(team: Team) -> None:
+    team.found()
+    file, text = team.machine("alice") / "policy.toml", team.run("alice", "policy show --toml").out
+    file.write_text(text)
+    assert team.run("alice", "policy edit policy.toml --yes", ends=3).code == "policy.unchanged"
+    file.write_text(text.replace("release = 1, ", ""))
+    [difference] = team.run("alice", "policy check policy.toml --json").json["differences"]
+    assert (difference["about"], difference["weakens"]) == ("release", True)
+    assert team.run("alice", "policy edit policy.toml", ends=2).code == "usage.no_terminal"
+
+    team.environment = {"VISUAL": "sed -i s/3bd/soon/"}
+    assert "Your text is kept" in team.run("bob", "policy edit --yes", ends=3).text
+    team.environment = {"VISUAL": "sed -i s/3bd/5bd/"}
+    team.run("alice", f"start widget@1.0 {team.build('1.0')} --yes")
+    longer = team.run("bob", "policy edit --yes --json").json["proposal"]
+    team.run("alice", "policy edit policy.toml --yes")
+    assert team.run("carol", "policy sign --yes", ends=3).code == "proposal.several"
+    assert team.run("carol", "policy sign xyz --yes", ends=3).code == "proposal.unknown"
+    assert "once the open requests have ended" in team.run("carol", f"policy sign {longer} --yes").text
+    team.run("alice", "cancel widget@1.0 --yes")
+    shown = team.run("alice", "policy show --json").json
+    assert ('deadline = "5bd"' in shown["toml"], shown["proposals"]) == (True, [])
+
+
+def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: Team) -> None:
+    team.found().release("1.0")
+    theft = datetime.now(UTC).isoformat()
+    team.release("1.1")
+    first = team.run("alice", "key block carol --why stolen --yes --json").json
+    assert (first["blocked"], first["invitation"]) == (False, None)
+    assert "takes a second person" in team.run("alice", "key block carol").text
+    thiefs = team.run("carol", "key rotate --no-passphrase --yes --json").json["key"]
+    line = team.run("bob", "key block carol --yes --json").json["invitation"]
+    new = team.run("carol-new", f"join {line} --no-passphrase --yes --json").json["key"]
+    assert "Keys of carol are blocked" in team.run("bob", "policy show").text
+
+    assert "When the keys were stolen" in team.run("alice", "policy sign", ends=2).text
+    drafted = team.run("alice", f"policy sign --since {theft} --yes").text
+    assert (new in drafted, thiefs in drafted, "It waits for bob." in drafted) == (True, False, True)
+    assert (
+        team.run("bob", f"policy sign {drafted.split()[-1]} --since 2020-01-01 --yes", ends=3).code
+        == "proposal.unsafe"
+    )
+    signed = team.run("bob", "policy sign --yes --json").json
+    assert (signed["adopted"], signed["void"]) == (True, ["widget@1.1"])
+    for version, exit_code in (("1.0", 0), ("1.1", 4)):
+        assert team.run("alice", f"show widget@{version}", ends=None).exit == exit_code
+    team.release("1.2", approvers="bob carol-new")
+
+
+def test_an_owner_blocks_alone_and_the_name_is_known_after_the_keys_are_gone(team: Team) -> None:
+    team.found()
+    assert team.run("alice", "key block carl --yes", ends=3).code == "key.unknown"
+    assert "coordinator invite carol" in team.run("carol", "key block carol --yes").text
+    team.run("alice", "policy sign --yes")
+    team.run("bob", "policy sign --yes")
+    assert "lists no key of carol any more" in team.run("alice", "key block carol --yes").text
+
+
+def test_in_a_root_of_two_keys_rotate_and_a_spare_one_replaces_a_lost_laptop(team: Team) -> None:
+    team.found({"alice": "engineering", "bob": "security"})
+    made = []
+    for option in ("", "", "--spare"):
+        made.append(team.run("bob", f"key rotate {option} --no-passphrase --yes --json").json)
+        team.run("alice", "policy sign --yes")
+        assert team.run("bob", "policy sign --yes --json").json["adopted"]
+    team.release("1.0", approvers="bob")
+    _, laptop, spare = made
+    line = team.run(OPERATOR, "coordinator invite bob --json").json["invitation"]
+    team.run("bob-new", f"join {line} --key {spare['source']} --yes")
+    team.run("alice", f"policy edit --revoke-key {laptop['key']} --yes")
+    assert team.run("bob-new", "policy sign --yes --json").json["adopted"]
+    team.release("1.1", approvers="bob-new")
