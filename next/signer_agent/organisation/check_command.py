@@ -23,7 +23,7 @@ from signer_agent.organisation.screens import draw_marked, draw_review, explaini
 from signer_agent.signing.statements import now
 
 ABOUT = """\
-Say what a policy.toml would change, and what it is short of. Nothing is signed.
+Say what a policy.toml would change, and what it lacks. Nothing is signed.
 
 Without a home of its organisation, say what it would found."""
 

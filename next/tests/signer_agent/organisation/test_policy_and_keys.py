@@ -62,8 +62,7 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: Team) -> None:
     )
     signed = team.run("bob", "policy sign --yes --json").json
     assert (signed["adopted"], signed["void"]) == (True, ["widget@1.1"])
-    for version, exit_code in (("1.0", 0), ("1.1", 4)):
-        assert team.run("alice", f"show widget@{version}", ends=None).exit == exit_code
+    assert (team.state("1.0"), team.state("1.1")) == ("published", "revoked")
     team.release("1.2", approvers="bob carol-new")
 
 
