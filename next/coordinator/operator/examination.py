@@ -112,7 +112,9 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
     yield _judge_policy(state, at)
     for proposal in (each for each in pending.proposals if each.policy.log.key != state.policy.log.key):
         awaited = names_text(awaited_signers(proposal, state), "or")
-        yield warning(f"A new key for the log waits for {awaited}", "They run", "quorumseal policy sign")
+        is_new_log = proposal.policy.log.origin != state.policy.log.origin
+        says = f"A new {'log' if is_new_log else 'key for the log'} waits for {awaited}"
+        yield warning(says, "They run", "quorumseal policy sign")
     if standbys := [visible(each.machine) for each in coordinators if not each.writes]:
         yield fine(f"Standing by: {names_text(standbys)}")
 

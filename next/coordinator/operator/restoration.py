@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """From a file to a database: a backup replaces it, and an agent's copy of the log adds to it."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
@@ -42,35 +42,35 @@ class Restored(Value):
         return self.head.state
 
 
-def find_organisation(file: Path) -> str:
-    """Return whose log a file holds, by its own word."""
-    with open_plain_file(str(file)):
-        pass  # says why it cannot be read
-    if is_backup(file):
-        return examine_backup(file, None)[0]
-    if is_parcel(str(file)):
-        return organisation_in(read_parcel(str(file)))
-    reason = f"{as_word(str(file))} is neither a backup nor a copy of the log"
-    raise ExplainedError(
-        "backup.unusable", reason, "Any member makes a copy:", command="quorumseal fetch --log FILE"
-    )
+def find_organisation(files: Sequence[Path]) -> str:
+    """Return whose log the files hold, by their own word."""
+    organisation, *others = dict.fromkeys(map(_organisation_of, files))
+    if others:
+        reason = f"These files have the logs of {organisation} and of {others[0]}"
+        raise ExplainedError("usage.arguments", reason, "Name only those of one organisation.")
+    if sum(map(is_backup, files)) > 1:
+        raise ExplainedError("usage.arguments", "Only one backup can be restored", "Name the newest one.")
+    return organisation
 
 
-def restore(settings: CoordinatorSettings, file: Path, *, has_key: bool) -> Restored:
+def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bool) -> Restored:
     """Without ``has_key``, nothing shows that the log is the true one: the root's members will know."""
-    if is_backup(file):
+    head, former = None, None
+    for backup in filter(is_backup, files):
         check_stopped(settings)
-        head, former = restore_backup(settings.database, file, settings.organisation)
-        return Restored(head=head, former=former)
+        head, former = restore_backup(settings.database, backup, settings.organisation)
 
     def check_own(head: Head) -> None:
         if has_key and head.state.policy.log.key not in settings.public_log_keys():
             raise other_log_key(settings)
 
-    with closing(Storage(settings.database, settings.organisation, create=True)) as storage:
-        return Restored(
-            head=import_log(storage, _showing_progress(file), at=datetime.now(UTC), check=check_own)
-        )
+    # The longest first: a shorter one may end under a key of the log that has been replaced since.
+    lengths = {each: _count_entries(each) for each in files if not is_backup(each)}
+    for copy in sorted(lengths, key=lengths.__getitem__, reverse=True):
+        with closing(Storage(settings.database, settings.organisation, create=True)) as storage:
+            items = _showing_progress(copy, lengths[copy])
+            head = import_log(storage, items, at=datetime.now(UTC), check=check_own)
+    return Restored(head=head, former=former)
 
 
 def check_stopped(settings: CoordinatorSettings) -> None:
@@ -83,11 +83,27 @@ def check_stopped(settings: CoordinatorSettings) -> None:
     raise ExplainedError("coordinator.running", "Nothing was changed: the coordinator still runs", next_step)
 
 
-def _showing_progress(file: Path) -> Iterator[Item]:
-    total = sum(len(item.entries) for item in read_parcel(str(file)) if isinstance(item, LogPage))
+def _organisation_of(file: Path) -> str:
+    with open_plain_file(str(file)):
+        pass  # says why it cannot be read
+    if is_backup(file):
+        return examine_backup(file, None)[0]
+    if is_parcel(str(file)):
+        return organisation_in(read_parcel(str(file)))
+    reason = f"{as_word(str(file))} is neither a backup nor a copy of the log"
+    raise ExplainedError(
+        "backup.unusable", reason, "Any member makes one:", command="quorumseal fetch --log FILE"
+    )
+
+
+def _count_entries(copy: Path) -> int:
+    return sum(len(item.entries) for item in read_parcel(str(copy)) if isinstance(item, LogPage))
+
+
+def _showing_progress(copy: Path, total: int) -> Iterator[Item]:
     show, done = count_meter("Checking entries"), 0
     try:
-        for item in read_parcel(str(file)):
+        for item in read_parcel(str(copy)):
             yield item
             done += len(item.entries) if isinstance(item, LogPage) else 0
             show(done, total)

@@ -4,6 +4,7 @@
 import os
 import sys
 from argparse import ArgumentParser, Namespace
+from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import Final
@@ -47,39 +48,42 @@ ABOUT: Final = """\
 Bring the log back, from a backup or from any agent's copy (fetch --log FILE).
 
 A backup replaces the database, which is put aside; stop the coordinator first.
-A copy adds the entries that the database lacks. With --database, the log moves
-there, and the settings name it.
+Each copy adds the entries that the database lacks. With --database, the log
+moves there, and the settings name it.
 
 If the log's key or its last entries are lost for good, --new-log proposes a
-new log to the root. It needs nothing but FILE, and makes the folder if there is
-none; the other options are for that case."""
+new log to the root. Name every member's copy: what none of them has is lost.
+It makes the folder if there is none; the other options are for that case."""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("file", metavar="FILE", help="a backup, or an agent's copy of the log")
+    parser.add_argument("files", nargs="+", metavar="FILE", help="a backup, agents' copies, or both")
     parser.add_argument("--new-log", action="store_true", help="go on in a new log, with a new key")
     add_layout_options(parser)
     add_folder_option(parser)
 
 
 def run(arguments: Namespace) -> int:
-    file, layout = Path(arguments.file), read_layout(arguments)
+    files, layout = [*map(Path, arguments.files)], read_layout(arguments)
     with in_folder(arguments.folder) as folder:
-        organisation = find_organisation(file)
+        organisation = find_organisation(files)
         if os.path.lexists(folder.settings_file):
             settings = _choose_settings(folder, layout, organisation)
             if arguments.new_log:
-                _report_new_log(*_begin_in_place(settings, file), as_json=arguments.json)
+                _report_new_log(*_begin_in_place(settings, files), as_json=arguments.json)
             else:
-                _report_restored(settings, _restore_in_place(settings, file), as_json=arguments.json)
+                _report_restored(settings, _restore_in_place(settings, files), as_json=arguments.json)
         elif arguments.new_log:
-            _report_new_log(*_begin_in_new_folder(folder, organisation, layout, file), as_json=arguments.json)
+            _report_new_log(
+                *_begin_in_new_folder(folder, organisation, layout, files), as_json=arguments.json
+            )
         else:
+            named = " ".join(map(as_word, arguments.files))
             raise ExplainedError(
                 "usage.settings",
                 f"{as_word(str(folder.path))} has no settings, and no key for the log",
                 "Put your copy of the folder back. If its keys are lost for good:",
-                command=f"quorumseal coordinator restore {as_word(str(file))} --new-log --address HOST",
+                command=f"quorumseal coordinator restore {named} --new-log --address HOST",
             )
     return Exit.DONE
 
@@ -102,17 +106,21 @@ def _choose_settings(folder: Folder, layout: Layout, organisation: str) -> Coord
     return replace(settings, database=layout.database or "")
 
 
-def _restore_in_place(settings: CoordinatorSettings, file: Path, *, has_key: bool = True) -> Restored:
-    restored = restore(settings, file, has_key=has_key)
+def _restore_in_place(
+    settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bool = True
+) -> Restored:
+    restored = restore(settings, files, has_key=has_key)
     if settings.database != read_settings(settings.folder).database:
         change_setting(settings.folder, "database", settings.database)
     return restored
 
 
-def _begin_in_place(settings: CoordinatorSettings, file: Path) -> tuple[CoordinatorSettings, Restored]:
+def _begin_in_place(
+    settings: CoordinatorSettings, files: Sequence[Path]
+) -> tuple[CoordinatorSettings, Restored]:
     """The high-water mark stays: it holds until the root has given up what the old log lacks."""
     check_stopped(settings)
-    restored = _restore_in_place(settings, file, has_key=False)
+    restored = _restore_in_place(settings, files, has_key=False)
     restored.require_state()
     # The former key stays in the settings if it is there: the root may prefer to wait for the lost entries.
     kept = [each for each in settings.log_key if os.path.exists(settings.source_of(each))]  # noqa: PTH110
@@ -123,12 +131,12 @@ def _begin_in_place(settings: CoordinatorSettings, file: Path) -> tuple[Coordina
 
 
 def _begin_in_new_folder(
-    folder: Folder, organisation: str, layout: Layout, file: Path
+    folder: Folder, organisation: str, layout: Layout, files: Sequence[Path]
 ) -> tuple[CoordinatorSettings, Restored]:
     with making_folder(folder, organisation, layout) as settings:
         if layout.database is not None:
             open_unused_database(settings).close()
-        restored = restore(settings, file, has_key=False)
+        restored = restore(settings, files, has_key=False)
         restored.require_state()
         _propose_new_log(settings)
     return settings, restored
@@ -176,7 +184,8 @@ def _report_new_log(settings: CoordinatorSettings, restored: Restored, *, as_jso
     screen.say(
         Mark.WAITING, f"A new log for {settings.organisation} is proposed. It takes {root_text(state.root)}."
     )
-    screen.add(f"The old one ends on {time_text(state.ledger.at)}; members who know more will refuse.")
+    screen.say(Mark.WARNING, f"Whatever happened after {time_text(state.ledger.at)} is given up with it.")
+    screen.add("If a member's copy is missing, run this again with it before anybody signs.")
     for text in _former_text(restored):
         screen.add(text)
     if all(map(is_loopback, settings.address.split(","))):

@@ -323,6 +323,7 @@ class Writer:
         now = {each.code: each for each in self.obstacles()}
         for code in now.keys() - self._logged.keys():
             each = self._logged[code] = now[code]
-            _log.critical("nothing is written: %s. %s", each, each.next_step, extra=log_fields(reason=each))
+            helps = f"{each.next_step} {each.command}".rstrip()
+            _log.critical("nothing is written: %s. %s", each, helps, extra=log_fields(reason=each))
         for code in self._logged.keys() - now.keys():
             _log.warning("this is over: %s", self._logged.pop(code))

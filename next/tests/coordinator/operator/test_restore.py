@@ -77,7 +77,7 @@ def test_a_backup_behind_the_high_water_mark_needs_an_agents_copy(database_url: 
     go_on_without_the_database(office)
     assert type_in("coordinator restore monday", ends=3).code == "log.rewound"
     assert type_in("coordinator restore first.parcel", ends=3).code == "log.rewound"
-    restored = type_in(f"coordinator restore {copy_log(office, 'copy')} --json").json
+    restored = type_in(f"coordinator restore first.parcel {copy_log(office, 'copy')} monday --json").json
     assert (restored["entries"], restored["waits"]) == (office.state.size, False)
 
 
@@ -117,6 +117,8 @@ def test_a_running_coordinators_database_and_key_are_not_replaced(words: str) ->
         (f"{FOLDER}/coordinator.toml", "backup.unusable"),
         ("first.parcel --address a.example", "usage.arguments"),
         ("first.parcel --folder empty", "usage.settings"),
+        ("first.parcel others", "usage.arguments"),
+        ("others others", "usage.arguments"),
         ("others", "coordinator.other_organisation"),
         ("others --new-log --folder empty", "backup.unusable"),
         ("cut --new-log --folder empty", "parcel.damaged"),
@@ -144,4 +146,4 @@ def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_folder_le
     assert list(lines) == ["alice", "bob", "carol", "dan", "rita", "ci"]
     with running(settings()) as coordinator:
         assert coordinator.health().is_serving
-        assert "A new key for the log waits for alice, bob or carol" in type_in("doctor", ends=3).text
+        assert "A new log waits for alice, bob or carol" in type_in("doctor", ends=3).text

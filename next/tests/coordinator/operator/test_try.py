@@ -44,7 +44,7 @@ def test_at_a_terminal_each_of_the_three_is_asked(team: Team, temporary: Path) -
     process = team.spawn("you", "try", stdin=theirs, stderr=theirs)
     os.close(theirs)
     shown, asked = b"", 0
-    with open(ours, "r+b", buffering=0) as terminal, suppress(OSError):  # Linux ends it with an error
+    with os.fdopen(ours, "r+b", buffering=0) as terminal, suppress(OSError):  # Linux ends it with an error
         while piece := terminal.read(1 << 16):
             if (shown := shown + piece).endswith(b"Enter leaves: "):
                 asked += terminal.write(b"yes\n") > 0

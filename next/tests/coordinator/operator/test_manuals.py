@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The operator's two manuals, played with real processes."""
+
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from coordinator.server.settings import CoordinatorSettings
+from tests.stage.console import FOLDER, set_up
+from tests.stage.desk import eventually
+from tests.stage.team import OPERATOR, Team, free_address
+
+ROOT = Path(__file__).parents[3]
+MANUAL = (ROOT / "docs/manuals/operator.md").read_text()
+
+
+def copy_logs(team: Team, names: str, to: str) -> str:
+    for name in names.split():
+        team.run(name, f"fetch --log {name}.parcel")
+        team.give(to, team.machine(name) / f"{name}.parcel")
+    return " ".join(f"{name}.parcel" for name in names.split())
+
+
+def test_the_manual_names_every_setting_and_every_metric() -> None:
+    assert [name for name in CoordinatorSettings.__fields__ if f"`{name}`" not in MANUAL] == ["folder"]
+    sources = "".join((ROOT / f"coordinator/{each}/metrics.py").read_text() for each in ("process", "server"))
+    made = {*re.findall(r'(?:"quorumseal_|yield ")(\w+)"', sources)}
+    assert made == {*re.findall(r"quorumseal_(\w+)", MANUAL)}
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(400)
+def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_copy(team: Team) -> None:
+    folder = team.found().machine(OPERATOR) / FOLDER
+    team.run(OPERATOR, "coordinator backup monday.backup")
+    team.release("1.0")
+    team.stop()
+    for lost in folder.iterdir():
+        if lost.name not in ("coordinator.toml", "log.key", "tls.key", "certificate.pem"):
+            shutil.rmtree(lost) if lost.is_dir() else lost.unlink()
+    assert team.run(OPERATOR, "coordinator restore monday.backup --json").json["waits"]
+    team.serve()
+    assert "restored or moved" in team.run(OPERATOR, "doctor", ends=3).text
+    team.run(OPERATOR, f"coordinator restore {copy_logs(team, 'carol', OPERATOR)}")
+    eventually((folder / "published/widget@1.0.quorumseal.json").exists)
+
+    team.run(OPERATOR, "coordinator rotate-key")
+    for name in ("alice", "bob"):
+        team.run(name, "policy sign --yes")
+    assert team.run(OPERATOR, "coordinator rotate-key --json").json["retired"] == [str(folder / "log.key")]
+    team.stop()
+    (folder / "log.key").unlink()
+    team.serve()
+    team.release("2.0")
+    team.publish("widget@2.0")
+    assert team.verify("2.0").exit == 0
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(400)
+def test_a_log_moves_to_postgresql_where_a_copy_of_the_folder_stands_by(
+    team: Team, postgresql_url: str
+) -> None:
+    second = free_address()
+    team.address = f"{team.address},{second}"
+    first = team.address.partition(",")[0]
+    line = f"coordinator init acme --product widget --signer alice=a --signer bob=b --listen {first}"
+    invited = team.run(OPERATOR, f"{line} --address {team.address} --json").json["invitations"]
+    team.serve()
+    for joining in [
+        team.spawn(name, f"join {each} --new-key --no-passphrase --yes") for name, each in invited.items()
+    ]:
+        team.finish(joining)
+    team.stop()
+    team.run(OPERATOR, "coordinator backup move.backup")
+    team.run(OPERATOR, f"coordinator restore move.backup --database {postgresql_url}")
+    settings = (
+        shutil.copytree(team.machine(OPERATOR) / FOLDER, team.machine("standby") / FOLDER)
+        / "coordinator.toml"
+    )
+    settings.write_text(settings.read_text().replace(f'listen = "{first}"', f'listen = "{second}"'))
+    serving = team.serve()
+    team.serve("standby")
+    assert "It stands by" in team.run("standby", "doctor").text
+    serving.kill()
+    team.release("1.0", approvers="bob")
+    assert team.state("1.0") == "published"
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(400)
+def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_is_gone(team: Team) -> None:
+    set_up()
+    team.found(policy=(FOLDER / "policy.toml").read_text().replace('window = "10m"', 'window = "1s"'))
+    team.release("1.0")
+    team.stop()
+    shutil.rmtree(team.machine(OPERATOR))
+
+    copies = copy_logs(team, "alice bob carol", "new")
+    shown = team.run("new", f"coordinator restore {copies} --new-log --address {free_address()}").out
+    team.serve("new")
+    for line, name in re.findall(r"quorumseal (join (\w+)@\S+)", shown):
+        team.run(name, f"{line} --yes")
+    team.run("alice", f"break-glass widget@1.1 {team.build('1.1')} --why 'Fixes a hole' --yes")
+    team.run("bob", "approve widget@1.1 --yes")
+    team.run("alice", "wait widget@1.1", ends=None)
+    for version, options in (("1.1", "--allow-break-glass"), ("1.0", "")):
+        team.publish(f"widget@{version}")
+        assert team.verify(version, options).exit == 0
+    assert (team.machine("new") / FOLDER / "published/widget@1.0.quorumseal.json").exists()
