@@ -16,8 +16,6 @@ from quorumseal.refusal import Refusal, require
 from quorumseal.wire.call_tokens import CALL_HEADER, CallToken
 
 _OPEN_TO_INVITATIONS: Final = ("GetInvitation", "Enroll")
-MIN_STRANGER_SECONDS: Final = 1.0
-"""How long a stranger waits for a refusal: by then the coordinator knows of a new invitation."""
 MAX_REFUSALS_PER_SECOND: Final = 64
 """For the strangers of one network; later ones wait longer."""
 
@@ -57,14 +55,15 @@ class Callers:
 class StrangerQueue:
     """Delays the refusals of strangers, the longer the more of them come from one network."""
 
-    def __init__(self) -> None:
+    def __init__(self, min_seconds: float) -> None:
+        self._min_seconds = min_seconds
         self._waiting = Counter[str]()
 
     async def wait(self, peer: str) -> None:
         network = network_of(peer)
         self._waiting[network] += 1
         try:
-            await asyncio.sleep(max(MIN_STRANGER_SECONDS, self._waiting[network] / MAX_REFUSALS_PER_SECOND))
+            await asyncio.sleep(max(self._min_seconds, self._waiting[network] / MAX_REFUSALS_PER_SECOND))
         finally:
             self._waiting[network] -= 1
             if not self._waiting[network]:

@@ -58,7 +58,7 @@ class Calls:
     def __init__(self, callers: Callers, limits: Limits) -> None:
         self._callers, self._limits = callers, limits
         self._accounts: dict[str, Account] = defaultdict(partial(Account, limits))
-        self._strangers, self._strangers_budget = StrangerQueue(), CpuBudget()
+        self._strangers, self._strangers_budget = StrangerQueue(limits.stranger_seconds), CpuBudget()
         self._tasks: set[asyncio.Task[Any] | None] = set()
         self._delayed: set[asyncio.Task[None]] = set()
         self._closing = False

@@ -24,7 +24,7 @@ def read_record(
     cases = cases_of(transaction, product, version)
     require(bool(cases), "release.unknown")
     record = make_record(cases, state, transaction, transaction.attachments(digests_to_read(cases)), at=at)
-    return ParseDict(fields(record), wire.Record())
+    return ParseDict(fields(record), wire.Record(), ignore_unknown_fields=True)
 
 
 def list_records(

@@ -31,6 +31,8 @@ class Limits(Value):
     """More wait in the client."""
     call_seconds: float = 180
     """From a call's first byte to the last of its answer."""
+    stranger_seconds: float = 1
+    """How long a stranger waits for a refusal: by then the coordinator knows of a new invitation."""
     idle_seconds: int = 30
     """How long a connection may stay open without a call."""
     drain_seconds: float = 5

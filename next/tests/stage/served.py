@@ -18,14 +18,17 @@ from coordinator.process.server_certificate import make_self_signed
 from coordinator.publication.publisher import Publisher
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Writer
+from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.log.cosignature import cosign
+from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.values import cut_to_milliseconds
 from quorumseal.refusal import Refusal
 from quorumseal.rules.blocks import keys_of
 from quorumseal.rules.notes import Block, RequestNotes
-from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.proposals import Enrolment, Proposal
 from quorumseal.rules.state import LogState
 from quorumseal.value import replace
 from quorumseal.wire.call_tokens import CALL_HEADER, CallToken
@@ -69,7 +72,7 @@ class Served(ExitStack):
             Publisher(self.writer, ()).get_published,
             listen="127.0.0.1:0",
             tls=lambda: (TLS.certificate, TLS.key),
-            limits=Limits(**changes),
+            limits=Limits(**{"stranger_seconds": 0, **changes}),
         )
         self.address = f"127.0.0.1:{self.api.start()}"
         self.callback(self.api.close)
@@ -96,7 +99,7 @@ class Served(ExitStack):
 
     def invite(self, name: str, *, auditor: bool = False, at: datetime | None = None) -> Invitation:
         with self.storage.writing() as transaction:
-            return invite(
+            invitation = invite(
                 transaction,
                 name,
                 organisation="acme",
@@ -105,6 +108,8 @@ class Served(ExitStack):
                 auditor=auditor,
                 at=at or now(),
             )
+        self.api._membership.refresh()
+        return invitation
 
     def draft(self, version: str = "1.0", by: str = "rita", **notes: Any) -> Request:
         said, artifacts = (
@@ -126,7 +131,8 @@ class Served(ExitStack):
         return asked
 
     def witness(self, name: str = "alice") -> None:
-        assert (head := self.writer.head) is not None
+        head = self.writer.head
+        assert head is not None
         line = cosign(head.state.checkpoint, secret(f"{name}/witness"), f"acme/{name}", at=now())
         self.link(name).cosign(head.checkpoint + line.encode())
 
@@ -165,3 +171,12 @@ def wait_until(holds: Callable[[], object]) -> None:
     """Wait for another thread; the test's own timeout ends it."""
     while not holds():
         time.sleep(0.01)
+
+
+def enrolment_of(label: str, voucher: PrivateKey, **changes: str | None) -> Envelope:
+    """Return the enrolment of a key such as ``erin/2``, with its agent's.  Other keys go by label, too."""
+    labels = {"key": changes.pop("key", label), "agent_key": changes.pop("agent_key", f"{label}/witness")}
+    keys = {field: secret(each) for field, each in labels.items() if each} | {"voucher": voucher}
+    fields: dict[str, Any] = {field: Key.of(each.public) for field, each in keys.items()}
+    payload = write_payload(Enrolment(**{"organisation": "acme", "name": owner(label), **fields, **changes}))
+    return join_envelopes(sign_payload(payload, each) for each in keys.values())

@@ -778,16 +778,401 @@ Global___EnrollResponse: _TypeAlias = EnrollResponse  # noqa: Y015
 
 @_typing.final
 class Record(_message.Message):
-    """All that is known of one version of a product.  "quorumseal show --json" prints the same fields."""
+    """All that is known of one version of a product.  "quorumseal show --json" prints the same fields.
+    Words such as states are texts, since later versions may add some.  What people wrote is foreign text.
+    """
 
     DESCRIPTOR: _descriptor.Descriptor
 
+    @_typing.final
+    class Verdict(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        STATE_FIELD_NUMBER: _builtins.int
+        CONDITION_FIELD_NUMBER: _builtins.int
+        BREAK_GLASS_FIELD_NUMBER: _builtins.int
+        UNTIL_FIELD_NUMBER: _builtins.int
+        ALARMS_FIELD_NUMBER: _builtins.int
+        WARNINGS_FIELD_NUMBER: _builtins.int
+        state: _builtins.str
+        """waiting, approved, published, rejected, expired, cancelled, held, revoked or lapsed."""
+        condition: _builtins.str
+        """More exactly, once a release has had its quorum."""
+        break_glass: _builtins.bool
+        until: _builtins.str
+        alarms: _builtins.int
+        warnings: _builtins.int
+        def __init__(
+            self,
+            *,
+            state: _builtins.str = ...,
+            condition: _builtins.str | None = ...,
+            break_glass: _builtins.bool = ...,
+            until: _builtins.str | None = ...,
+            alarms: _builtins.int = ...,
+            warnings: _builtins.int = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _typing.Literal["_condition", b"_condition", "_until", b"_until", "condition", b"condition", "until", b"until"]  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["_condition", b"_condition", "_until", b"_until", "alarms", b"alarms", "break_glass", b"break_glass", "condition", b"condition", "state", b"state", "until", b"until", "warnings", b"warnings"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        _WhichOneofReturnType__condition: _TypeAlias = _typing.Literal["condition"]  # noqa: Y015
+        _WhichOneofArgType__condition: _TypeAlias = _typing.Literal["_condition", b"_condition"]  # noqa: Y015
+        _WhichOneofReturnType__until: _TypeAlias = _typing.Literal["until"]  # noqa: Y015
+        _WhichOneofArgType__until: _TypeAlias = _typing.Literal["_until", b"_until"]  # noqa: Y015
+        @_typing.overload
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__condition) -> _WhichOneofReturnType__condition | None: ...
+        @_typing.overload
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__until) -> _WhichOneofReturnType__until | None: ...
+
+    @_typing.final
+    class Request(_message.Message):
+        """One ceremony."""
+
+        DESCRIPTOR: _descriptor.Descriptor
+
+        DIGEST_FIELD_NUMBER: _builtins.int
+        ACTION_FIELD_NUMBER: _builtins.int
+        RATIFIES_FIELD_NUMBER: _builtins.int
+        REQUESTER_FIELD_NUMBER: _builtins.int
+        BY_MACHINE_FIELD_NUMBER: _builtins.int
+        REASON_FIELD_NUMBER: _builtins.int
+        FILES_FIELD_NUMBER: _builtins.int
+        WAIVERS_FIELD_NUMBER: _builtins.int
+        LIFTS_FIELD_NUMBER: _builtins.int
+        IS_OPEN_FIELD_NUMBER: _builtins.int
+        DEADLINE_FIELD_NUMBER: _builtins.int
+        COMMITS_AT_FIELD_NUMBER: _builtins.int
+        ENDING_FIELD_NUMBER: _builtins.int
+        ENDED_BY_FIELD_NUMBER: _builtins.int
+        SEATS_FIELD_NUMBER: _builtins.int
+        digest: _builtins.str
+        action: _builtins.str
+        """release, revoke, break-glass or hold."""
+        ratifies: _builtins.bool
+        requester: _builtins.str
+        by_machine: _builtins.str
+        """The machine that asked in the requester's name."""
+        reason: _builtins.str
+        is_open: _builtins.bool
+        deadline: _builtins.str
+        commits_at: _builtins.str
+        """The end of its veto window, once that runs."""
+        ending: _builtins.str
+        @_builtins.property
+        def files(self) -> _containers.RepeatedCompositeFieldContainer[Global___Record.File]: ...
+        @_builtins.property
+        def waivers(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+        @_builtins.property
+        def lifts(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+        @_builtins.property
+        def ended_by(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+        @_builtins.property
+        def seats(self) -> _containers.RepeatedCompositeFieldContainer[Global___Record.Role]: ...
+        def __init__(
+            self,
+            *,
+            digest: _builtins.str = ...,
+            action: _builtins.str = ...,
+            ratifies: _builtins.bool = ...,
+            requester: _builtins.str = ...,
+            by_machine: _builtins.str | None = ...,
+            reason: _builtins.str | None = ...,
+            files: _abc.Iterable[Global___Record.File] | None = ...,
+            waivers: _abc.Iterable[_builtins.str] | None = ...,
+            lifts: _abc.Iterable[_builtins.str] | None = ...,
+            is_open: _builtins.bool = ...,
+            deadline: _builtins.str = ...,
+            commits_at: _builtins.str | None = ...,
+            ending: _builtins.str | None = ...,
+            ended_by: _abc.Iterable[_builtins.str] | None = ...,
+            seats: _abc.Iterable[Global___Record.Role] | None = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _typing.Literal["_by_machine", b"_by_machine", "_commits_at", b"_commits_at", "_ending", b"_ending", "_reason", b"_reason", "by_machine", b"by_machine", "commits_at", b"commits_at", "ending", b"ending", "reason", b"reason"]  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["_by_machine", b"_by_machine", "_commits_at", b"_commits_at", "_ending", b"_ending", "_reason", b"_reason", "action", b"action", "by_machine", b"by_machine", "commits_at", b"commits_at", "deadline", b"deadline", "digest", b"digest", "ended_by", b"ended_by", "ending", b"ending", "files", b"files", "is_open", b"is_open", "lifts", b"lifts", "ratifies", b"ratifies", "reason", b"reason", "requester", b"requester", "seats", b"seats", "waivers", b"waivers"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        _WhichOneofReturnType__by_machine: _TypeAlias = _typing.Literal["by_machine"]  # noqa: Y015
+        _WhichOneofArgType__by_machine: _TypeAlias = _typing.Literal["_by_machine", b"_by_machine"]  # noqa: Y015
+        _WhichOneofReturnType__commits_at: _TypeAlias = _typing.Literal["commits_at"]  # noqa: Y015
+        _WhichOneofArgType__commits_at: _TypeAlias = _typing.Literal["_commits_at", b"_commits_at"]  # noqa: Y015
+        _WhichOneofReturnType__ending: _TypeAlias = _typing.Literal["ending"]  # noqa: Y015
+        _WhichOneofArgType__ending: _TypeAlias = _typing.Literal["_ending", b"_ending"]  # noqa: Y015
+        _WhichOneofReturnType__reason: _TypeAlias = _typing.Literal["reason"]  # noqa: Y015
+        _WhichOneofArgType__reason: _TypeAlias = _typing.Literal["_reason", b"_reason"]  # noqa: Y015
+        @_typing.overload
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__by_machine) -> _WhichOneofReturnType__by_machine | None: ...
+        @_typing.overload
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__commits_at) -> _WhichOneofReturnType__commits_at | None: ...
+        @_typing.overload
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__ending) -> _WhichOneofReturnType__ending | None: ...
+        @_typing.overload
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__reason) -> _WhichOneofReturnType__reason | None: ...
+
+    @_typing.final
+    class Role(_message.Message):
+        """One role of a quorum."""
+
+        DESCRIPTOR: _descriptor.Descriptor
+
+        ROLE_FIELD_NUMBER: _builtins.int
+        NEEDS_FIELD_NUMBER: _builtins.int
+        SIGNED_FIELD_NUMBER: _builtins.int
+        AWAITS_FIELD_NUMBER: _builtins.int
+        role: _builtins.str
+        needs: _builtins.int
+        @_builtins.property
+        def signed(self) -> _containers.RepeatedCompositeFieldContainer[Global___Record.Approval]: ...
+        @_builtins.property
+        def awaits(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+            """Whose turn it is."""
+
+        def __init__(
+            self,
+            *,
+            role: _builtins.str = ...,
+            needs: _builtins.int = ...,
+            signed: _abc.Iterable[Global___Record.Approval] | None = ...,
+            awaits: _abc.Iterable[_builtins.str] | None = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["awaits", b"awaits", "needs", b"needs", "role", b"role", "signed", b"signed"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    @_typing.final
+    class Approval(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        WHO_FIELD_NUMBER: _builtins.int
+        BY_PASSKEY_FIELD_NUMBER: _builtins.int
+        AT_FIELD_NUMBER: _builtins.int
+        DESPITE_FIELD_NUMBER: _builtins.int
+        WROTE_FIELD_NUMBER: _builtins.int
+        who: _builtins.str
+        by_passkey: _builtins.bool
+        at: _builtins.str
+        wrote: _builtins.str
+        @_builtins.property
+        def despite(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
+            """The codes of the warnings that were shown."""
+
+        def __init__(
+            self,
+            *,
+            who: _builtins.str = ...,
+            by_passkey: _builtins.bool = ...,
+            at: _builtins.str = ...,
+            despite: _abc.Iterable[_builtins.str] | None = ...,
+            wrote: _builtins.str | None = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _typing.Literal["_wrote", b"_wrote", "wrote", b"wrote"]  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["_wrote", b"_wrote", "at", b"at", "by_passkey", b"by_passkey", "despite", b"despite", "who", b"who", "wrote", b"wrote"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        _WhichOneofReturnType__wrote: _TypeAlias = _typing.Literal["wrote"]  # noqa: Y015
+        _WhichOneofArgType__wrote: _TypeAlias = _typing.Literal["_wrote", b"_wrote"]  # noqa: Y015
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__wrote) -> _WhichOneofReturnType__wrote | None: ...
+
+    @_typing.final
+    class Finding(_message.Message):
+        """What a signer's machine found."""
+
+        DESCRIPTOR: _descriptor.Descriptor
+
+        CODE_FIELD_NUMBER: _builtins.int
+        MARK_FIELD_NUMBER: _builtins.int
+        SAYS_FIELD_NUMBER: _builtins.int
+        QUOTES_FIELD_NUMBER: _builtins.int
+        code: _builtins.str
+        mark: _builtins.str
+        """alarm, warning, unknown, proved, claim or fact."""
+        says: _builtins.str
+        @_builtins.property
+        def quotes(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+        def __init__(
+            self,
+            *,
+            code: _builtins.str = ...,
+            mark: _builtins.str = ...,
+            says: _builtins.str = ...,
+            quotes: _abc.Iterable[_builtins.str] | None = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["code", b"code", "mark", b"mark", "quotes", b"quotes", "says", b"says"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    @_typing.final
+    class SharedFinding(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        FINDING_FIELD_NUMBER: _builtins.int
+        SIGNED_BY_FIELD_NUMBER: _builtins.int
+        @_builtins.property
+        def finding(self) -> Global___Record.Finding: ...
+        @_builtins.property
+        def signed_by(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+        def __init__(
+            self,
+            *,
+            finding: Global___Record.Finding | None = ...,
+            signed_by: _abc.Iterable[_builtins.str] | None = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _typing.Literal["finding", b"finding"]  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["finding", b"finding", "signed_by", b"signed_by"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    @_typing.final
+    class Event(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        AT_FIELD_NUMBER: _builtins.int
+        WHAT_FIELD_NUMBER: _builtins.int
+        WHO_FIELD_NUMBER: _builtins.int
+        WROTE_FIELD_NUMBER: _builtins.int
+        DESPITE_FIELD_NUMBER: _builtins.int
+        UNTIL_FIELD_NUMBER: _builtins.int
+        at: _builtins.str
+        what: _builtins.str
+        who: _builtins.str
+        wrote: _builtins.str
+        until: _builtins.str
+        """The new deadline of an extension."""
+        @_builtins.property
+        def despite(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+        def __init__(
+            self,
+            *,
+            at: _builtins.str = ...,
+            what: _builtins.str = ...,
+            who: _builtins.str | None = ...,
+            wrote: _builtins.str | None = ...,
+            despite: _abc.Iterable[_builtins.str] | None = ...,
+            until: _builtins.str | None = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _typing.Literal["_until", b"_until", "_who", b"_who", "_wrote", b"_wrote", "until", b"until", "who", b"who", "wrote", b"wrote"]  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["_until", b"_until", "_who", b"_who", "_wrote", b"_wrote", "at", b"at", "despite", b"despite", "until", b"until", "what", b"what", "who", b"who", "wrote", b"wrote"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        _WhichOneofReturnType__until: _TypeAlias = _typing.Literal["until"]  # noqa: Y015
+        _WhichOneofArgType__until: _TypeAlias = _typing.Literal["_until", b"_until"]  # noqa: Y015
+        _WhichOneofReturnType__who: _TypeAlias = _typing.Literal["who"]  # noqa: Y015
+        _WhichOneofArgType__who: _TypeAlias = _typing.Literal["_who", b"_who"]  # noqa: Y015
+        _WhichOneofReturnType__wrote: _TypeAlias = _typing.Literal["wrote"]  # noqa: Y015
+        _WhichOneofArgType__wrote: _TypeAlias = _typing.Literal["_wrote", b"_wrote"]  # noqa: Y015
+        @_typing.overload
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__until) -> _WhichOneofReturnType__until | None: ...
+        @_typing.overload
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__who) -> _WhichOneofReturnType__who | None: ...
+        @_typing.overload
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__wrote) -> _WhichOneofReturnType__wrote | None: ...
+
+    @_typing.final
+    class File(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        NAME_FIELD_NUMBER: _builtins.int
+        DIGEST_FIELD_NUMBER: _builtins.int
+        name: _builtins.str
+        digest: _builtins.str
+        def __init__(
+            self,
+            *,
+            name: _builtins.str = ...,
+            digest: _builtins.str = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["digest", b"digest", "name", b"name"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        def WhichOneof(self, oneof_group: _Never) -> None: ...
+
+    @_typing.final
+    class NextStep(_message.Message):
+        DESCRIPTOR: _descriptor.Descriptor
+
+        WHO_FIELD_NUMBER: _builtins.int
+        DO_FIELD_NUMBER: _builtins.int
+        REQUEST_FIELD_NUMBER: _builtins.int
+        do: _builtins.str
+        """report, ratify, ask-again, witness, veto or decide."""
+        request: _builtins.str
+        @_builtins.property
+        def who(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+        def __init__(
+            self,
+            *,
+            who: _abc.Iterable[_builtins.str] | None = ...,
+            do: _builtins.str = ...,
+            request: _builtins.str | None = ...,
+        ) -> None: ...
+        _HasFieldArgType: _TypeAlias = _typing.Literal["_request", b"_request", "request", b"request"]  # noqa: Y015
+        def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["_request", b"_request", "do", b"do", "request", b"request", "who", b"who"]  # noqa: Y015
+        def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
+        _WhichOneofReturnType__request: _TypeAlias = _typing.Literal["request"]  # noqa: Y015
+        _WhichOneofArgType__request: _TypeAlias = _typing.Literal["_request", b"_request"]  # noqa: Y015
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__request) -> _WhichOneofReturnType__request | None: ...
+
+    PRODUCT_FIELD_NUMBER: _builtins.int
+    VERSION_FIELD_NUMBER: _builtins.int
+    AS_OF_FIELD_NUMBER: _builtins.int
+    VERDICT_FIELD_NUMBER: _builtins.int
+    MAIN_FIELD_NUMBER: _builtins.int
+    REQUESTS_FIELD_NUMBER: _builtins.int
+    FINDINGS_FIELD_NUMBER: _builtins.int
+    TIMELINE_FIELD_NUMBER: _builtins.int
+    FILES_FIELD_NUMBER: _builtins.int
+    EVIDENCE_FIELD_NUMBER: _builtins.int
+    WITNESSES_FIELD_NUMBER: _builtins.int
+    NEXT_FIELD_NUMBER: _builtins.int
+    product: _builtins.str
+    version: _builtins.str
+    as_of: _builtins.str
+    main: _builtins.str
+    """The digest of the request that the verdict, the findings and the files are about."""
+    @_builtins.property
+    def verdict(self) -> Global___Record.Verdict: ...
+    @_builtins.property
+    def requests(self) -> _containers.RepeatedCompositeFieldContainer[Global___Record.Request]:
+        """The oldest first."""
+
+    @_builtins.property
+    def findings(self) -> _containers.RepeatedCompositeFieldContainer[Global___Record.SharedFinding]: ...
+    @_builtins.property
+    def timeline(self) -> _containers.RepeatedCompositeFieldContainer[Global___Record.Event]: ...
+    @_builtins.property
+    def files(self) -> _containers.RepeatedCompositeFieldContainer[Global___Record.File]: ...
+    @_builtins.property
+    def evidence(self) -> _containers.RepeatedCompositeFieldContainer[Global___Record.File]: ...
+    @_builtins.property
+    def witnesses(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]: ...
+    @_builtins.property
+    def next(self) -> _containers.RepeatedCompositeFieldContainer[Global___Record.NextStep]: ...
     def __init__(
         self,
+        *,
+        product: _builtins.str = ...,
+        version: _builtins.str = ...,
+        as_of: _builtins.str = ...,
+        verdict: Global___Record.Verdict | None = ...,
+        main: _builtins.str = ...,
+        requests: _abc.Iterable[Global___Record.Request] | None = ...,
+        findings: _abc.Iterable[Global___Record.SharedFinding] | None = ...,
+        timeline: _abc.Iterable[Global___Record.Event] | None = ...,
+        files: _abc.Iterable[Global___Record.File] | None = ...,
+        evidence: _abc.Iterable[Global___Record.File] | None = ...,
+        witnesses: _abc.Iterable[_builtins.str] | None = ...,
+        next: _abc.Iterable[Global___Record.NextStep] | None = ...,
     ) -> None: ...
-    _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _HasFieldArgType: _TypeAlias = _typing.Literal["verdict", b"verdict"]  # noqa: Y015
     def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-    _ClearFieldArgType: _TypeAlias = _Never  # noqa: Y015
+    _ClearFieldArgType: _TypeAlias = _typing.Literal["as_of", b"as_of", "evidence", b"evidence", "files", b"files", "findings", b"findings", "main", b"main", "next", b"next", "product", b"product", "requests", b"requests", "timeline", b"timeline", "verdict", b"verdict", "version", b"version", "witnesses", b"witnesses"]  # noqa: Y015
     def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
     def WhichOneof(self, oneof_group: _Never) -> None: ...
 

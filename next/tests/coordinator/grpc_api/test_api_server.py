@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+
+import pytest
+
+from coordinator.grpc_api.api_server import ApiServer
+from coordinator.process.server_certificate import make_self_signed
+from coordinator.publication.publisher import Publisher
+from quorumseal.wire.connection import connect
+from quorumseal.wire.invitations import SERVER_NAME
+from tests.stage.documents import sign
+from tests.stage.keys import secret
+from tests.stage.served import TLS, Served, refusal_of, wait_until
+
+
+@pytest.mark.slow
+def test_a_standby_sends_callers_on_and_serves_them_after_the_other_has_stopped(postgresql_url: str) -> None:
+    with Served(postgresql_url) as first, Served(postgresql_url, founded=False) as standby:
+        assert refusal_of(standby.link("dan").get_pending).facts["cause"] == "coordinator.standby"
+        link = standby.link("rita", address=f"{standby.address},{first.address}", patience=60)
+        link.submit(sign(first.draft(), "rita"), ())
+        size = first.state.size
+        with ThreadPoolExecutor() as pool:
+            page = pool.submit(link.read_log, first.state.policy.log.origin, size, wait_seconds=60)
+            wait_until(lambda: first.api.calls_in_progress)
+            first.close()
+            wait_until(lambda: standby.api.calls_in_progress)
+            link.submit(sign(standby.draft("2.0"), "rita"), ())
+            assert (page.result().start, len(page.result().entries)) == (size, 1)
+
+
+def test_a_stop_ends_the_calls_that_wait(served: Served) -> None:
+    link, state = served.link("dan"), served.state
+    with ThreadPoolExecutor() as pool:
+        page = pool.submit(link.read_log, state.policy.log.origin, state.size, wait_seconds=60)
+        wait_until(lambda: served.api.calls_in_progress)
+        served.api.close()
+        assert refusal_of(page.result).facts["cause"] == "coordinator.closing"
+    assert not served.api.is_alive
+
+
+def test_a_port_is_not_shared_and_a_renewed_certificate_is_shown(served: Served) -> None:
+    shown = [TLS]
+
+    def server(listen: str) -> ApiServer:
+        published = Publisher(served.writer, ()).get_published
+        return ApiServer(served.writer, published, listen=listen, tls=lambda: (shown[0].certificate, shown[0].key))
+
+    assert "Another program listens" in str(refusal_of(server(served.address).start))
+    with closing(server("127.0.0.1:0")) as api:
+        address, shown[0] = f"127.0.0.1:{api.start()}", make_self_signed([SERVER_NAME])
+        with closing(connect(address, shown[0].certificate, "acme", secret("dan/witness"))) as link:
+            assert link.read_log(None, 0).entries
+        assert refusal_of(served.link("dan", address=address).get_pending).facts["cause"] == "certificate"

@@ -1,0 +1,46 @@
+# SPDX-License-Identifier: Apache-2.0
+from typing import Any, get_args, get_type_hints
+
+from google.protobuf.descriptor import Descriptor
+
+from quorumseal.record.record import Record
+from quorumseal.value import Value
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+from tests.stage.served import Served, ask_raw, refusal_of
+
+
+def shape_of_value(kind: Any) -> object:
+    kind = next(iter(get_args(kind)), kind)
+    if not (isinstance(kind, type) and issubclass(kind, Value)):
+        return None
+    hints = get_type_hints(kind)
+    return {name: shape_of_value(hints[name]) for name, each in kind.__fields__.items() if each.repr}
+
+
+def shape_of_message(kind: Descriptor | None) -> object:
+    return kind and {each.name: shape_of_message(each.message_type) for each in kind.fields}
+
+
+def test_the_message_has_the_fields_that_json_prints() -> None:
+    assert shape_of_message(wire.Record.DESCRIPTOR) == shape_of_value(Record)
+
+
+def test_a_record_says_who_has_signed_and_who_is_missing(served: Served) -> None:
+    asked = wire.GetRecordRequest(product="widget", version="1.0").SerializeToString()
+    assert refusal_of(ask_raw, served, "GetRecord", asked).facts == {"status": "NOT_FOUND"}
+    served.approve(served.ask(), "alice")
+    record = wire.GetRecordResponse.FromString(ask_raw(served, "GetRecord", asked)).record
+    seats = [([one.who for one in each.signed], [*each.awaits]) for each in record.requests[0].seats]
+    assert (record.verdict.state, seats) == ("waiting", [(["alice"], []), ([], ["carol", "dan"])])
+
+
+def test_records_are_listed_page_by_page_the_newest_first(served: Served) -> None:
+    for version in "123":
+        served.ask(version)
+    pages, token = [], ""
+    while not pages or token:
+        asked = wire.ListRecordsRequest(page_size=2, page_token=token).SerializeToString()
+        answer = wire.ListRecordsResponse.FromString(ask_raw(served, "ListRecords", asked))
+        pages.append([each.version for each in answer.records])
+        token = answer.next_page_token
+    assert pages == [["3", "2"], ["1"]]

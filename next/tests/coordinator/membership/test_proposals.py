@@ -1,0 +1,128 @@
+# SPDX-License-Identifier: Apache-2.0
+from pathlib import Path
+
+import pytest
+
+from coordinator.membership.operations import put_drafted, store_founding
+from coordinator.membership.papers import load_papers
+from coordinator.membership.proposals import MAX_PROPOSALS_PER_CALLER, PROPOSAL_LIFETIME, tend_proposals
+from coordinator.membership.roll import Roll
+from quorumseal.governance.founding import suggest_policy_file
+from quorumseal.kernel.documents import write_payload
+from quorumseal.rules.proposals import Proposal, awaited_signers, sign_proposal
+from quorumseal.value import replace
+from quorumseal.wire.link import Link
+from tests.stage.documents import DAY, signer
+from tests.stage.keys import key, secret
+from tests.stage.office import ROOT, founding, proposal_of, witnessed_log
+from tests.stage.served import Served, enrolment_of, now, refusal_of, wait_until
+
+
+def kept(link: Link) -> list[str]:
+    return [each.policy.digest for each in link.get_pending().proposals]
+
+
+def test_the_founding_is_drafted_once_all_have_enrolled_and_adopted_once_all_have_signed(
+    tmp_path: Path,
+) -> None:
+    roles = {"alice": {"engineering"}, "bob": {"security"}, "carol": {"release"}}
+    with Served(str(tmp_path / "database"), founded=False) as served:
+        with served.storage.writing() as transaction:
+            policy_file = suggest_policy_file("acme", ["widget"], roles)
+            store_founding(transaction, policy_file, origin="acme/1", log_key=key("log"))
+        invitations, link = {name: served.invite(name) for name in roles}, served.link("alice")
+        for name, invitation in invitations.items():
+            assert name == "alice" or kept(link) == []
+            served.link(invitation.key).enroll(enrolment_of(name, invitation.key))
+        (first,) = link.get_pending().proposals
+        assert refusal_of(link.put_proposal, founding(at=now())).code == "proposal.stale"
+        assert refusal_of(link.get_attachments, [key("log").id]).code == "coordinator.founding"
+
+        # carol loses her key before she has signed.
+        again = served.invite("carol")
+        link.enroll(enrolment_of("carol/2", again.key))
+        assert (
+            refusal_of(link.put_proposal, sign_proposal(first, secret("alice"), None)).code
+            == "proposal.stale"
+        )
+        (draft,) = link.get_pending().proposals
+        for label in "alice", "bob", "carol/2", "carol/2":
+            link.put_proposal(sign_proposal(draft, secret(label), None))
+        assert served.state.policy.lineage == (draft.policy.digest,)
+        pending = served.link("carol/2").get_pending()
+        assert (pending.proposals, pending.enrolments, pending.invited) == ((), (), ())
+
+
+def test_signatures_add_up_and_an_adopted_policy_ends_its_rivals(served: Served) -> None:
+    link, proposal = served.link("dan"), served.propose("alice", expires=now() + DAY)
+    link.put_proposal(proposal)
+    link.put_proposal(served.propose("carol", expires=now() + 2 * DAY))
+    assert awaited_signers(link.get_pending().proposals[0], served.state) == ("bob", "carol")
+    link.put_proposal(sign_proposal(replace(proposal, policy_signatures=()), secret("bob"), served.state))
+    assert (served.state.policy.digest, kept(link)) == (proposal.policy.digest, [])
+
+
+def test_nobody_spoils_a_kept_proposal_by_sending_its_policy_with_other_parts(served: Served) -> None:
+    link, proposal = served.link("dan"), served.propose("alice", expires=now() + DAY)
+    link.put_proposal(proposal)
+    link.put_proposal(Proposal(policy_payload=proposal.policy_payload, root_payload=write_payload(ROOT)))
+    assert link.get_pending().proposals == (proposal,)
+
+
+def test_a_proposal_needs_a_signature_of_the_present_root_and_a_log_key_that_is_here(served: Served) -> None:
+    link, state = served.link("dan"), served.state
+    own_root = replace(
+        ROOT, previous=state.root.digest, signers=(signer("dan", "root"), signer("rita", "root"))
+    )
+    coup = proposal_of(served.propose("").policy, own_root, "dan rita", state)
+    signed_by_carol = served.propose("carol")
+    served.block("carol", "alice bob")
+    for proposal in served.propose(""), coup, signed_by_carol:
+        assert refusal_of(link.put_proposal, proposal).code == "proposal.not_signed"
+    elsewhere = served.propose(log=witnessed_log(by="mallory"))
+    assert refusal_of(link.put_proposal, elsewhere).code == "proposal.log_key"
+    assert kept(link) == []
+
+
+def test_a_flood_of_proposals_displaces_only_its_senders_own(served: Served) -> None:
+    alices, bob = served.propose("alice"), served.link("bob")
+    served.link("alice").put_proposal(alices)
+    flood = [served.propose("bob", expires=now() + days * DAY) for days in range(1, 6)]
+    for each in flood:
+        bob.put_proposal(each)
+    assert {*kept(bob)} == {each.policy.digest for each in (alices, *flood[-MAX_PROPOSALS_PER_CALLER:])}
+
+
+@pytest.mark.parametrize("is_old", [False, True])
+def test_a_proposal_goes_when_it_is_old_or_its_only_signer_is_blocked(served: Served, is_old: bool) -> None:
+    link = served.link("dan")
+    link.put_proposal(served.propose("carol"))
+    if is_old:
+        with served.storage.writing() as transaction:
+            roll = Roll(load_papers(transaction), served.state)
+            tend_proposals(transaction, roll, at=now() + PROPOSAL_LIFETIME)
+    else:
+        served.block("carol", "alice bob")
+    assert kept(link) == []
+
+
+def test_a_complete_proposal_is_adopted_once_what_it_waited_for_has_ended(served: Served) -> None:
+    link, asked, proposal = served.link("dan"), served.ask(), served.propose()
+    link.put_proposal(proposal)
+    served.approve(asked)
+    assert kept(link) == [proposal.policy.digest]
+    served.witness()
+    wait_until(lambda: served.state.policy.digest == proposal.policy.digest)
+    assert kept(link) == []
+
+
+def test_the_coordinators_draft_needs_no_signature_and_replaces_its_last(served: Served) -> None:
+    link, draft = served.link("dan"), served.propose("", log=witnessed_log(by="log/2"))
+    with served.storage.writing() as transaction:
+        put_drafted(transaction, served.propose(""), at=now())
+        put_drafted(transaction, draft, at=now())
+    served.block("carol", "alice")
+    assert kept(link) == [draft.policy.digest]
+    for name in "alice", "bob":
+        link.put_proposal(sign_proposal(draft, secret(name), served.state))
+    assert served.state.policy.log.key == key("log/2")
