@@ -101,8 +101,9 @@ class Roll:
         had, has = voucher.had or frozenset(), self.listed.get(voucher.name)
         if has is None:
             return voucher.had is not None
-        rests_on = {voucher.key.id, *(key.id for key in keys_of(voucher.enrolment))}
-        return not has <= had or not rests_on.isdisjoint(self.blocked | (had - has))
+        brought = {key.id for key in keys_of(voucher.enrolment)}
+        is_settled = not has <= had or (bool(brought) and brought <= has)
+        return is_settled or not {voucher.key.id, *brought}.isdisjoint(self.blocked | (had - has))
 
 
 def keys_of(enrolment: Enrolment | None) -> tuple[Key, ...]:

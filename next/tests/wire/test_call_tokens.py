@@ -18,7 +18,8 @@ def test_a_token_shows_its_callers_clock_and_signs_a_text_that_is_nothing_else()
 
 
 @pytest.mark.parametrize(
-    "text", ["", TEXT[:-4], TEXT + "AAAA", TEXT + "=", TEXT.split()[1], "é", str(replace(TOKEN, expires=2**63))]
+    "text",
+    ["", TEXT[:-4], TEXT + "AAAA", TEXT + "=", TEXT.split()[1], "é", str(replace(TOKEN, expires=2**63))],
 )
 def test_a_token_has_one_spelling(text: str) -> None:
     assert refusal_of(CallToken.read, [text]).code == "caller.token"

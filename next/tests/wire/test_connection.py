@@ -38,9 +38,13 @@ class Liar(grpc.GenericRpcHandler):
     def service(self, handler_call_details: object) -> Any:  # noqa: ARG002
         return grpc.unary_unary_rpc_method_handler(self._answer)
 
-    def link(self, *answers: Message | bytes | Refusal | None, before: str = "", patience: float = 0) -> closing[Link]:
+    def link(
+        self, *answers: Message | bytes | Refusal | None, before: str = "", patience: float = 0
+    ) -> closing[Link]:
         self.answers = [*answers]
-        return closing(connect(before + self.address, TLS.certificate, "acme", secret("dan"), patience=patience))
+        return closing(
+            connect(before + self.address, TLS.certificate, "acme", secret("dan"), patience=patience)
+        )
 
     def _answer(self, _: bytes, context: grpc.ServicerContext) -> bytes:
         answer, self.calls = self.answers[min(self.calls, len(self.answers) - 1)], self.calls + 1
@@ -58,7 +62,9 @@ def liar() -> Iterator[Liar]:
     handler = Liar()
     with ThreadPoolExecutor() as pool:
         server = grpc.server(pool, [handler])
-        port = server.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([(TLS.key, TLS.certificate)]))
+        port = server.add_secure_port(
+            "127.0.0.1:0", grpc.ssl_server_credentials([(TLS.key, TLS.certificate)])
+        )
         handler.address = f"127.0.0.1:{port}"
         server.start()
         yield handler
@@ -157,7 +163,9 @@ def test_closing_ends_a_call_that_waits_and_all_after_it(liar: Liar) -> None:
 def test_only_the_certificate_that_the_invitation_names_is_taken(liar: Liar) -> None:
     def fetch(address: str, fingerprint: bytes) -> bytes | None:
         return fetch_certificate(
-            Invitation(name="dan", organisation="acme", address=address, code=bytes(16), fingerprint=fingerprint)
+            Invitation(
+                name="dan", organisation="acme", address=address, code=bytes(16), fingerprint=fingerprint
+            )
         )
 
     assert fetch(f"{NOBODY},{liar.address}", certificate_fingerprint(TLS.certificate)) == TLS.certificate

@@ -18,7 +18,12 @@ def test_words_numbers_and_instants_arrive_and_prose_does_not() -> None:
 
 def test_a_coordinator_cannot_bring_prose_by_leaving_out_the_senders_check() -> None:
     texts = wire.Fact(texts=wire.Fact.Texts(texts=["a", "b\x1b[2J", "✓"] * 50))
-    facts = {"a": wire.Fact(text="✓ Done"), "b": wire.Fact(instant="now"), "C D": wire.Fact(number=1), "d": texts}
+    facts = {
+        "a": wire.Fact(text="✓ Done"),
+        "b": wire.Fact(instant="now"),
+        "C D": wire.Fact(number=1),
+        "d": texts,
+    }
     refusal = read_refusal(wire.Refusal(code="request.expired", facts=facts).SerializeToString())
     assert refusal.facts == {"d": ("a",) * 6}
 
@@ -30,7 +35,16 @@ def test_a_refusal_fits_in_a_trailer() -> None:
 
 @pytest.mark.parametrize(
     "code",
-    ["", "done", "request.✓", "log.fork", "release.revoked", "release.provisional", "usage.option", "home.empty"],
+    [
+        "",
+        "done",
+        "request.✓",
+        "log.fork",
+        "release.revoked",
+        "release.provisional",
+        "usage.option",
+        "home.empty",
+    ],
 )
 def test_a_coordinator_cannot_say_what_only_the_callers_machine_finds_out(code: str) -> None:
     assert read_refusal(write_refusal(Refusal(code))).code == "coordinator.refused"

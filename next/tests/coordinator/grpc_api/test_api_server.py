@@ -45,7 +45,9 @@ def test_a_port_is_not_shared_and_a_renewed_certificate_is_shown(served: Served)
 
     def server(listen: str) -> ApiServer:
         published = Publisher(served.writer, ()).get_published
-        return ApiServer(served.writer, published, listen=listen, tls=lambda: (shown[0].certificate, shown[0].key))
+        return ApiServer(
+            served.writer, published, listen=listen, tls=lambda: (shown[0].certificate, shown[0].key)
+        )
 
     assert "Another program listens" in str(refusal_of(server(served.address).start))
     with closing(server("127.0.0.1:0")) as api:

@@ -45,7 +45,10 @@ def test_nothing_older_than_tls_1_3_is_spoken(served: Served) -> None:
     context.maximum_version = ssl.TLSVersion.TLSv1_2
     context.set_alpn_protocols(["h2"])
     host, _, port = served.address.partition(":")
-    with closing(socket.create_connection((host, int(port)))) as plain, pytest.raises((ssl.SSLError, OSError)):
+    with (
+        closing(socket.create_connection((host, int(port)))) as plain,
+        pytest.raises((ssl.SSLError, OSError)),
+    ):
         context.wrap_socket(plain).close()
 
 

@@ -90,7 +90,9 @@ def test_a_defect_reveals_nothing_and_the_running_log_repeats_nothing_sent(
     served: Served, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     caplog.set_level(logging.INFO)
-    refusal_of(ask_raw, served, "GetAttachment", wire.GetAttachmentRequest(digests=["hunter2"]).SerializeToString())
+    refusal_of(
+        ask_raw, served, "GetAttachment", wire.GetAttachmentRequest(digests=["hunter2"]).SerializeToString()
+    )
     refusal_of(served.link("mallory").get_pending)
     assert [each.getMessage() for each in caplog.records] == ["refused a call"]
     assert "hunter2" not in repr(vars(caplog.records[0]))
@@ -121,9 +123,9 @@ def test_a_call_whose_message_does_not_come_is_ended(tmp_path: Path) -> None:
 @pytest.mark.slow
 def test_more_strangers_than_there_are_calls_keep_no_member_out(tmp_path: Path) -> None:
     with Served(str(tmp_path / "database"), calls=16, stranger_seconds=600) as served:
-        strangers = []
+        strangers: list[Any] = []
         for _ in range(5):
-            strangers += open_silent_calls(served, 8, ())
+            strangers.extend(open_silent_calls(served, 8, ()))
             wait_until(lambda: sum(not each.done() for each in strangers) == 8)
         served.approve(served.ask())
         assert sum(not each.done() for each in strangers) == 8, "those wait for their refusal"

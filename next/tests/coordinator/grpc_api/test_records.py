@@ -37,7 +37,7 @@ def test_a_record_says_who_has_signed_and_who_is_missing(served: Served) -> None
 def test_records_are_listed_page_by_page_the_newest_first(served: Served) -> None:
     for version in "123":
         served.ask(version)
-    pages, token = [], ""
+    pages, token = list[list[str]](), ""
     while not pages or token:
         asked = wire.ListRecordsRequest(page_size=2, page_token=token).SerializeToString()
         answer = wire.ListRecordsResponse.FromString(ask_raw(served, "ListRecords", asked))

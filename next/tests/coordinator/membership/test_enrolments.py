@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from coordinator.membership.operations import withdraw
-from coordinator.membership.papers import INVITATION_LIFETIME, load_papers
+from coordinator.membership.papers import INVITATION_LIFETIME
 from quorumseal.rules.proposals import open_enrolment
 from quorumseal.rules.terms import AgentKey
 from quorumseal.value import replace
@@ -123,6 +123,7 @@ def test_the_second_colleagues_block_invites_and_a_third_displaces_nothing(serve
         == "enrolment.voucher"
     )
     assert refusal_of(link.enroll, enrolment_of("carol", secret("bob/invitation"))).code == "key.blocked"
+    assert link.get_pending().invited == ("carol",)
     served.link(secret("bob/invitation")).enroll(enrolment_of("carol/2", secret("bob/invitation")))
     link.enroll(enrolment_of("carol/false", secret("dan/invitation")))
     assert {listed for _, listed in enrolled(served)} == {key("carol/2"), key("carol/false")}
@@ -130,6 +131,14 @@ def test_the_second_colleagues_block_invites_and_a_third_displaces_nothing(serve
     served.block("dan", "alice bob")
     assert enrolled(served) == [("carol", key("carol/2"))]
     assert (may_call(served, "carol/2"), may_call(served, "carol/false")) == (True, False)
+
+
+def test_one_may_enrol_ones_own_key_again_and_only_what_is_new_waits_for_a_policy(served: Served) -> None:
+    link = served.link("rita")
+    link.enroll(enrolment_of("dan", served.invite("dan").key))
+    assert enrolled(served) == []
+    link.enroll(enrolment_of("dan", served.invite("dan").key, agent_key="dan/2/witness"))
+    assert (enrolled(served), may_call(served, "dan/2")) == ([("dan", key("dan"))], True)
 
 
 def test_whom_a_policy_has_listed_and_dropped_does_not_come_back_by_their_enrolment(served: Served) -> None:
