@@ -144,5 +144,6 @@ def _options(limits: Limits) -> list[tuple[str, int]]:
         ("grpc.max_connection_idle_ms", limits.idle_seconds * _MS_PER_SECOND),
         ("grpc.max_allowed_incoming_connections", raise_open_files() * 3 // 4),  # the database needs files
         ("grpc.so_reuseport", 0),  # two coordinators on one port would each see half of the agents
+        ("grpc.enable_channelz", 0),  # nobody reads what it keeps about each connection
         ("grpc.server_handshake_timeout_ms", 10 * _MS_PER_SECOND),
     ]

@@ -45,5 +45,5 @@ def _charge(transaction: Transaction, signer: str, size: int, daily_bytes: int, 
     today = at.date().isoformat().encode()
     day, _, counted = (transaction.find_paper(_QUOTA, signer) or b"").partition(b" ")
     used = size + (int(counted) if day == today else 0)
-    require(used <= daily_bytes, "attachment.quota", name=signer, limit=daily_bytes)
+    require(used <= daily_bytes, "attachment.quota", signer=signer, limit=daily_bytes)
     transaction.put_paper(_QUOTA, signer, b"%b %d" % (today, used))

@@ -18,11 +18,10 @@ _FORGOTTEN_AFTER: Final = timedelta(days=30)
 
 
 def check_usable(invitation: Voucher, roll: Roll, *, at: datetime) -> None:
-    name = invitation.name
-    require(not invitation.is_withdrawn, "invitation.withdrawn", name=name)
-    require(invitation.envelope is None, "invitation.used", name=name)
-    require(invitation.key.id in roll.standing, "invitation.withdrawn", name=name)
-    require(invitation.expires is None or at < invitation.expires, "invitation.expired", name=name)
+    require(not invitation.is_withdrawn, "invitation.withdrawn")
+    require(invitation.envelope is None, "invitation.used")
+    require(invitation.key.id in roll.standing, "invitation.withdrawn")
+    require(invitation.expires is None or at < invitation.expires, "invitation.expired")
 
 
 def enrol(

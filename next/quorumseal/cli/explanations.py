@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final
 
-from quorumseal.cli.refusals import ExplainedError, fact_text, fill_row
+from quorumseal.cli.refusals import CoordinatorRefusal, ExplainedError, fact_text, fill_row
 from quorumseal.refusal import Fact, Refusal
 from quorumseal.terminal.foreign_text import as_word
 
@@ -22,6 +22,11 @@ _RENAME: Final = ("Rename the file, and ask again.",)
 _REDRAFT: Final = ("Propose the change again:", "policy edit")
 _MEND: Final = ("Correct the policy, and propose it again:", "policy edit")
 _REPORT: Final = ("Tell the operator and your auditor, and keep a copy of the log:", "fetch --log log.parcel")
+_LATER: Final = ("Try again in a moment. If it stays so, tell its operator.",)
+_IMPOSTOR: Final = ("Nothing was sent. Ask its operator, by another way than this network.",)
+_UPGRADE: Final = ("Compare your version of Quorumseal with that of its operator.",)
+_INVITE: Final = ("Ask the operator for a new invitation.",)
+_WITNESS: Final = ("A witness must run:", "agent run --once")
 
 # Code, reason, next step, and perhaps a command.  Of a code's rows, the first one counts whose facts are all
 # there; those of ``_UNNAMED`` always are.
@@ -177,6 +182,67 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("format.malformed", "Something is not written as format 1 demands", *_DOCTOR),
     ("key.malformed", "This key cannot be used", "Use an Ed25519 or a P-256 key."),
     ("signature.bad", "A signature is false", *_DOCTOR),
+
+    # The way to the coordinator.  A row for a code with its cause comes before those for the code.
+    ("coordinator.unreachable closed", "No coordinator answers at {address}", *_LATER),
+    ("coordinator.unreachable name", "The coordinator's address, {address}, leads nowhere",
+     "Check your network and that address, and try again."),
+    ("coordinator.unreachable slow", "The coordinator at {address} does not answer in time", *_LATER),
+    ("coordinator.unreachable certificate", "{address} does not show your coordinator's certificate",
+     *_IMPOSTOR),
+    ("coordinator.unreachable coordinator.standby", "The coordinator at {address} only stands by", *_LATER),
+    ("coordinator.unreachable coordinator.busy", "The coordinator is too busy", *_LATER),
+    ("coordinator.unreachable coordinator.read_only", "The coordinator doubts its clock, and writes nothing",
+     *_CLOCK),
+    ("coordinator.unreachable coordinator.cannot_write", "The coordinator cannot use its database", *_LATER),
+    ("coordinator.unreachable coordinator.storage", "The coordinator cannot use its database", *_LATER),
+    ("coordinator.unreachable coordinator.log_key", "The coordinator lacks its log's key, and writes nothing",
+     "Tell its operator. If a new log is proposed, the root must sign it:", "policy sign"),
+    ("coordinator.unreachable log.rewound", "The coordinator has lost the end of its log, and writes nothing",
+     "Its operator needs the longest copy, perhaps yours:", "fetch --log log.parcel"),
+    ("coordinator.unreachable log.restored", "The coordinator was restored, and waits for its witnesses",
+     "Each witness must run:", "agent run --once"),
+    ("coordinator.unreachable", "The coordinator at {address} cannot be reached", *_LATER),
+    ("coordinator.unreachable", "The coordinator cannot be reached", *_LATER),
+    ("coordinator.other_certificate", "{address} shows another certificate than your invitation names",
+     *_IMPOSTOR),
+    ("coordinator.answer", "The coordinator's answer cannot be read", *_UPGRADE),
+    ("coordinator.refused", "The coordinator refused, and gave the code {said}", *_DOCTOR),
+    ("coordinator.refused", "The coordinator refused, and gave no reason", *_DOCTOR),
+    ("coordinator.defect", "The coordinator has met a defect of its own", "Tell its operator."),
+    ("coordinator.founding", "The organisation is not founded yet", "All founders must join first."),
+    ("address.malformed", "An address is written HOST:PORT, and several with commas", "Correct it."),
+    ("certificate.malformed", "The coordinator's certificate cannot be read", *_DOCTOR),
+    ("caller.unknown", "This machine's key, or your invitation, is not known there", *_INVITE),
+    ("caller.clock", "Your clock differs too much from its own, which says {at}", *_CLOCK),
+    ("caller.clock", "Your clock differs too much from its own", *_CLOCK),
+    ("caller.not_allowed", "An invitation is only for joining", "Go on:", "join"),
+    ("caller.token", "It cannot read who calls", *_UPGRADE),
+    ("message.malformed", "It cannot read what was sent", *_UPGRADE),
+    ("message.unknown_field", "It is older than this program", "Ask its operator to upgrade it."),
+    ("limit.size", "A message is larger than any may be", "Attach less; else tell its operator."),
+    ("attachment.missing", "A reason, finding or file of evidence has not come with it",
+     "Run the command that signed it again."),
+    ("attachment.quota", "{signer} has attached all that one signer may in a day",
+     "Attach less, or try again tomorrow."),
+    ("bundle.missing", "There is no bundle until a witness has seen the release", *_WITNESS),
+    ("status.missing", "There is no status file until a witness has seen the log", *_WITNESS),
+
+    # Joining.
+    ("invitation.malformed", "This is not a whole invitation", "Copy all of its line, and try again."),
+    ("invitation.unknown", "This invitation is not known there, or is long over", *_INVITE),
+    ("invitation.expired", "This invitation has expired", *_INVITE),
+    ("invitation.withdrawn", "This invitation was withdrawn or replaced", *_INVITE),
+    ("invitation.used", "This invitation was used already",
+     "If that was not you, tell the operator at once. A new invitation ends what this one let in."),
+    ("enrolment.voucher", "Neither an invitation nor a listed key of this signer vouches for these keys",
+     *_INVITE),
+    ("enrolment.keys", "A signer joins with a signing key, and an auditor without one", *_INVITE),
+    ("key.taken", "This key is somebody else's, serves another purpose, or is revoked",
+     "Run the command again, with another --key."),
+    ("proposal.not_signed", "No member of the root has signed this proposal", "One must run:", "policy sign"),
+    ("proposal.log_key", "It does not hold the key that the proposal names for the log",
+     "Its operator proposes such a key, with quorumseal coordinator rotate-key."),
 )
 # fmt: on
 
@@ -202,11 +268,16 @@ def explain_to_member(refusal: Refusal, option: str = "") -> ExplainedError:
     """Put a refusal into words.  Its command ends with the option, such as `` --home X``."""
     code, facts = refusal.code, refusal.facts
     texts = _UNNAMED | {name: _number_or_text(name, fact) for name, fact in facts.items()}
-    reason, next_step, *_ = fill_row(EXPLANATIONS, code, texts) or _UNKNOWN
+    with_cause = f"{code} {facts.get('cause')}"
+    row = with_cause if fill_row(EXPLANATIONS, with_cause, texts) else code
+    reason, next_step, *_ = fill_row(EXPLANATIONS, row, texts) or _UNKNOWN
+    # "You have approved this already" must not pass for something that this machine has verified.
+    if isinstance(refusal, CoordinatorRefusal) and not reason.startswith("The coordinator"):
+        reason = f"The coordinator refused: {reason}"
     plain = {
         name: text for name, text in facts.items() if isinstance(text, str) and _ARGUMENT.fullmatch(text)
     }
-    _, _, *words = fill_row(EXPLANATIONS, code, texts | _PLACEHOLDERS | plain) or _UNKNOWN
+    _, _, *words = fill_row(EXPLANATIONS, row, texts | _PLACEHOLDERS | plain) or _UNKNOWN
     command = f"quorumseal {words[0]}{option}" if words else ""
     return ExplainedError(code, reason, next_step, command=command, facts=facts)
 

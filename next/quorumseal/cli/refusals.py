@@ -51,6 +51,10 @@ def exit_code_of(code: str) -> Exit:
     return Exit.USAGE if code.startswith("usage.") else _EXITS.get(code, Exit.REFUSED)
 
 
+class CoordinatorRefusal(Refusal):
+    """The coordinator's word, which proves nothing."""
+
+
 class ExplainedError(Refusal):
     """A refusal in words.  These are safe to show; its facts are still foreign."""
 

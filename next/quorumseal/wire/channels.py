@@ -10,6 +10,7 @@ from typing import Any, Final
 
 import grpc
 
+from quorumseal.cli.refusals import CoordinatorRefusal
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.refusal import Refusal
 from quorumseal.wire.call_tokens import CALL_HEADER, TOKEN_RENEWED_AFTER, CallToken
@@ -19,7 +20,6 @@ from quorumseal.wire.refusals import (
     PASSING_CODES,
     REFUSAL_TRAILER,
     STOPPING_CODES,
-    CoordinatorRefusal,
     read_refusal,
 )
 

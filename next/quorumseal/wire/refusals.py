@@ -7,6 +7,7 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
+from quorumseal.cli.refusals import CoordinatorRefusal
 from quorumseal.proofs.strict_json.document import MAX_INTEGER
 from quorumseal.proofs.strict_json.values import instant_text, read_instant
 from quorumseal.refusal import Fact, FormatError, Refusal
@@ -55,10 +56,6 @@ _CODES: Final = frozenset(
     }
 )
 """What a coordinator may say.  A revocation or a fork only one's own machine finds out."""
-
-
-class CoordinatorRefusal(Refusal):
-    """The coordinator's word, which proves nothing."""
 
 
 def write_refusal(refusal: Refusal) -> bytes:

@@ -1,10 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
+import re
+from pathlib import Path
+
 import pytest
 
+import quorumseal
 from quorumseal.cli.explanations import EXPLANATIONS, explain_to_member
 from quorumseal.cli.refusals import Exit, exit_code_of
 from quorumseal.refusal import Fact, Refusal
-from quorumseal.wire.refusals import MAX_REFUSAL_BYTES, may_refuse_with, read_refusal, write_refusal
+from quorumseal.wire.refusals import (
+    MAX_REFUSAL_BYTES,
+    PASSING_CODES,
+    may_refuse_with,
+    read_refusal,
+    write_refusal,
+)
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.stage.documents import START
 
@@ -51,8 +61,26 @@ def test_a_coordinator_cannot_say_what_only_the_callers_machine_finds_out(code: 
 
 
 def test_whatever_a_coordinator_says_is_a_refusal_and_shown_as_its_word() -> None:
-    codes = {row[0] for row in EXPLANATIONS if may_refuse_with(row[0])}
+    codes = {row[0] for row in EXPLANATIONS if " " not in row[0] and may_refuse_with(row[0])}
     assert {exit_code_of(code) for code in codes} <= {Exit.REFUSED, Exit.CANNOT_TELL}
     for code in codes:
         said = str(explain_to_member(read_refusal(write_refusal(Refusal(code)))))
         assert said.startswith("The coordinator"), code
+
+
+def test_each_code_of_client_and_server_has_words() -> None:
+    root = Path(quorumseal.__file__).parents[1]
+    files = [*root.glob("coordinator/grpc_api/*.py"), *root.glob("coordinator/membership/*.py")]
+    files += [each for each in root.glob("quorumseal/wire/*.py") if each.stem != "parcels"]
+    raised = re.compile(r'(?:require\(.*, |Refusal\()"([a-z_]+\.[a-z_]+)"')
+    codes = {code for each in files for code in raised.findall(each.read_text())}
+    assert len(codes) > 25
+    assert codes - {row[0] for row in EXPLANATIONS} <= PASSING_CODES
+
+
+def test_the_cause_chooses_the_words() -> None:
+    def said(cause: str) -> str:
+        return str(explain_to_member(Refusal("coordinator.unreachable", address="a:1", cause=cause)))
+
+    assert said("closed") == "No coordinator answers at a:1"
+    assert said("broken") == "The coordinator at a:1 cannot be reached"
