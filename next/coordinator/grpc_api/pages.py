@@ -41,8 +41,8 @@ class Pages:
         page = reader.find_page(origin, start)
         # A caller who is ahead, or in another log, learns that at once.
         has_all = page is not None and (page.origin, page.start) == (origin or "", start) and not page.entries
-        if has_all and wait_seconds and not self._is_closed:
-            await turn.pause(partial(self._wait, wait_seconds))
+        if has_all and wait_seconds:
+            await turn.pause(partial(self._wait, 0 if self._is_closed else wait_seconds))
             require(not self._is_closed, "coordinator.closing")
             self._writer.require_serving()
             page = reader.find_page(origin, start)

@@ -15,6 +15,7 @@ from tests.stage.served import Served, ask_raw, now, refusal_of, token_of
 METHODS = [each.name for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods]
 
 
+@pytest.mark.slow
 def test_no_call_is_anonymous_and_an_invitation_only_enrols(served: Served) -> None:
     assert {refusal_of(ask_raw, served, each, b"", ()).code for each in METHODS} == {"caller.token"}
     token = ((CALL_HEADER, str(CallToken.make("acme", served.invite("erin").key, at=now()))),)

@@ -148,6 +148,7 @@ def test_answers_that_nobody_reads_do_not_pile_up(tmp_path: Path, monkeypatch: p
         wait_until(lambda: served.api.calls_in_progress == 0)
 
 
+@pytest.mark.slow
 def test_a_caller_who_hangs_up_queues_no_more_work_than_they_have_turns(served: Served) -> None:
     is_free = threading.Event()
     served.callback(is_free.set)
@@ -160,7 +161,7 @@ def test_a_caller_who_hangs_up_queues_no_more_work_than_they_have_turns(served: 
     wait_until(lambda: served.api.calls_in_progress == 0)
     is_free.set()
     served.writer.run(lambda _: None).result()
-    assert served.writer.counters.works - works <= 4 + 3, "beside this test's two, and membership's"
+    assert served.writer.counters.works - works <= 4 + 2 + 3, "dan's, this test's, and membership's"
 
 
 @pytest.mark.slow

@@ -22,6 +22,7 @@ def kept(link: Link) -> list[str]:
     return [each.policy.digest for each in link.get_pending().proposals]
 
 
+@pytest.mark.slow
 def test_the_founding_is_drafted_once_all_have_enrolled_and_adopted_once_all_have_signed(
     tmp_path: Path,
 ) -> None:
