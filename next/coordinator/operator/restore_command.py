@@ -123,7 +123,7 @@ def _begin_in_place(
     restored = _restore_in_place(settings, files, has_key=False)
     restored.require_state()
     # The former key stays in the settings if it is there: the root may prefer to wait for the lost entries.
-    kept = [each for each in settings.log_key if os.path.exists(settings.source_of(each))]  # noqa: PTH110
+    kept = [each for each in settings.log_key if not settings.is_missing(each)]
     change_setting(settings.folder, "log_key", [*kept, make_log_key(settings)])
     settings = read_settings(settings.folder)
     _propose_new_log(settings)

@@ -16,7 +16,7 @@ from quorumseal.cli.files import replace_file
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.cli.settings import reading_settings
 from quorumseal.kernel.signers import Key
-from quorumseal.keys.sources import read_public_key, resolve_source, unlock_key
+from quorumseal.keys.sources import SSH_AGENT, read_public_key, resolve_source, unlock_key
 from quorumseal.proofs.signatures.keys import PrivateKey, Scheme
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.values import check_name
@@ -93,15 +93,29 @@ class CoordinatorSettings(Value):
     def source_of(self, log_key: str) -> str:
         return resolve_source(log_key, self.folder.path)
 
+    def is_missing(self, log_key: str) -> bool:
+        source = self.source_of(log_key)
+        return not source.startswith(SSH_AGENT) and not os.path.lexists(source)
+
+    def _require_source(self, log_key: str) -> str:
+        if self.is_missing(log_key):
+            raise ExplainedError(
+                "usage.settings",
+                f"The log's key {as_word(self.source_of(log_key))} is not there",
+                "Put your copy back, or correct log_key in the settings. If it is lost for good:",
+                command="quorumseal coordinator restore FILE --new-log",
+            )
+        return self.source_of(log_key)
+
     def open_log_key(self, log_key: str) -> PrivateKey:
-        key = unlock_key(self.source_of(log_key), self.passphrase_file)
+        key = unlock_key(self._require_source(log_key), self.passphrase_file)
         if key.public.scheme is not Scheme.ED25519:
             reason = f"{as_word(log_key)} cannot sign a log: it is no plain Ed25519 key"
             raise ExplainedError("usage.settings", reason, "Name another key.")
         return key
 
     def public_log_keys(self) -> list[Key]:
-        return [Key.of(read_public_key(self.source_of(each))) for each in self.log_key]
+        return [Key.of(read_public_key(self._require_source(each))) for each in self.log_key]
 
 
 def read_settings(folder: Folder) -> CoordinatorSettings:

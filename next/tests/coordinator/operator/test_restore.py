@@ -44,7 +44,7 @@ def take_database_of(organisation: str) -> None:
     Path("other/coordinator.db").replace(DATABASE)
 
 
-def lose_the_key(_: Office) -> None:
+def take_another_key(_: Office) -> None:
     type_in(f"coordinator init acme {THREE} --folder other")
     Path("other/log.key").replace(FOLDER / "log.key")
 
@@ -57,7 +57,8 @@ def lose_the_key(_: Office) -> None:
         (lambda _: execute("DROP TABLE papers"), "coordinator.incomplete", "restore FILE"),
         (lambda _: execute("CREATE TABLE log_head (size)"), "coordinator.database_format", ""),
         (lambda _: take_database_of("other"), "coordinator.other_organisation", ""),
-        (lose_the_key, "coordinator.log_key", "restore FILE --new-log"),
+        (lambda _: (FOLDER / "log.key").unlink(), "usage.settings", "restore FILE --new-log"),
+        (take_another_key, "coordinator.log_key", "restore FILE --new-log"),
     ],
 )
 def test_a_database_that_it_cannot_go_on_with_is_refused_with_the_command_that_helps(
