@@ -94,9 +94,9 @@ def _admit_request(request: Request, key: Key, state: LogState, history: History
     size = (seats + 1) * len(write_payload(request)) + seats * MAX_STATEMENT_BYTES
     require(size <= MAX_QUORUM_BYTES, "request.too_large", release=release)
 
-    check_version(request, state, history, at=at)
     if request.action.releases:
         check_not_held(request, state, history, at=at)
+    check_version(request, state, history, at=at)
     if request.action is Action.BREAK_GLASS:
         check_quota(request.product, state, history, at=at)
         for case, due in reports_due(request.product, state, history):

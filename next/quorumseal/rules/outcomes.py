@@ -3,13 +3,20 @@
 
 from collections.abc import Mapping
 from datetime import datetime
+from typing import Final
 
 from quorumseal.kernel.commit import Commit
-from quorumseal.kernel.entries import Outcome, heads_of
+from quorumseal.kernel.entries import Entry, Outcome, heads_of
 from quorumseal.rules import labels
 from quorumseal.rules.cases import Case, load_case
 from quorumseal.rules.history import History
 from quorumseal.value import Value
+
+_remembered: Final[dict[str, Outcome]] = {}
+"""Each decision asks for its product's revocations.  A commit's digest fixes its outcome, in any history.
+
+It holds no more than a status file does.
+"""
 
 
 class Inheritance(Value):
@@ -51,8 +58,14 @@ def list_revocations(
         if each.revocation and product in (None, each.revocation.product)
     )
     found = history.find(labels.revocations(product), before=before)
-    new = (load_case(history, each.entry.ceremony or "") for each in found if each.position > inherited.first)
-    return (*old, *map(outcome_of, new))
+    return (*old, *(_load_outcome(each.entry, history) for each in found if each.position > inherited.first))
+
+
+def _load_outcome(commit: Entry, history: History) -> Outcome:
+    outcome = _remembered.get(commit.digest)
+    if outcome is None:
+        outcome = _remembered[commit.digest] = outcome_of(load_case(history, commit.ceremony or ""))
+    return outcome
 
 
 def is_listed(case: Case, inherited: Inheritance) -> bool:

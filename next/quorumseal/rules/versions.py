@@ -53,9 +53,10 @@ def _check_release(
             require(
                 {*earlier.request.artifacts} == {*request.artifacts}, "request.other_bytes", release=release
             )
-        stands = standing.condition in (Condition.GOOD, Condition.AWAITS_WITNESS)
-        is_full = earlier.request.action is Action.RELEASE
-        require(not (stands and is_full), "request.already_approved", release=release)
+        # Whether a hold still runs plays no part, so that time alone overtakes no open request.
+        stands = standing.condition in (Condition.GOOD, Condition.AWAITS_WITNESS, Condition.HELD)
+        says_as_much = earlier.request.action is Action.RELEASE and request.lifts <= earlier.request.lifts
+        require(not (stands and says_as_much), "request.already_approved", release=release)
 
 
 def _check_revocation(request: Request, released: Sequence[Case], state: LogState, history: History) -> None:
@@ -78,10 +79,11 @@ def _check_revocation(request: Request, released: Sequence[Case], state: LogStat
 
 
 def check_not_held(request: Request, state: LogState, history: History, *, at: datetime) -> None:
-    """Refuse a new release of what is held.  One that is open goes on: two people end no request."""
-    for each in applying_to(request, revocations_of(state, history, request.product), at=at):
-        if (about := each.revocation) and about.until:
-            raise Refusal("release.held", release=f"{about.product}@{about.version}", until=about.until)
+    """Refuse a new release of what is held, and not revoked.  A hold ends no request that is open."""
+    applying = applying_to(request, revocations_of(state, history, request.product), at=at)
+    about = [each.revocation for each in applying if each.revocation]
+    if about and all(each.until for each in about):
+        raise Refusal("release.held", release=f"{request.product}@{about[0].version}")
 
 
 def check_quota(product: str, state: LogState, history: History, *, at: datetime) -> None:
