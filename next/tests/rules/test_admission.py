@@ -1,0 +1,243 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which requests and decisions are taken."""
+
+from typing import Any
+
+import pytest
+
+from quorumseal.kernel.statements import Statement
+from quorumseal.rules import admission
+from quorumseal.rules.admission import admit
+from quorumseal.rules.cases import Ending
+from quorumseal.rules.notes import Evidence, RequestNotes
+from quorumseal.value import replace
+from tests.kernel.answers import FOREIGN, MALFORMED, OK, SKEW, TICK, answer
+from tests.rules.attempts import approves, asks, attempt, office_releasing, rejects, sends
+from tests.stage.documents import DAY, MINUTE, START, names, need, rejection, sign, subject
+from tests.stage.keys import key
+from tests.stage.office import ROLES, Office
+from tests.stage.table import for_each_row
+
+SCAN = Evidence(name="scan.json", attachment=FOREIGN)
+TWO_AND_A_SCAN = (need("engineering", 2), need("security", 1, "scan"))
+
+
+def notes(**changes: Any) -> dict[str, Any]:
+    return {"notes": RequestNotes(**{"deadline": START + DAY, **changes}).to_json()}
+
+
+def files(count: int) -> dict[str, Any]:
+    return {"artifacts": tuple(subject(f"{each}/{'x' * 200}") for each in range(count))}
+
+
+@for_each_row(
+    "by, changes, expected",
+    [
+        ("rita", {"notes": None, "signed_at": START + SKEW}, OK),
+        ("ci", {"on_behalf_of": "rita"}, OK),
+        ("ci", {}, "request.invalid"),
+        ("bob/phone", {}, "statement.passkey"),
+        ("rita", {"signed_at": START + SKEW + TICK}, "statement.time"),
+        ("rita", {"product": "gizmo"}, "request.no_rule"),
+        ("rita", {"waivers": names("scan")}, "request.waiver"),
+        ("rita", {"lifts": frozenset({FOREIGN})}, "request.lifts"),
+        ("rita", {"notes": {"deadline": "soon"}}, MALFORMED),
+        ("rita", {"notes": notes()["notes"] | {"unknown": 1}}, MALFORMED),
+        ("rita", notes(deadline=START), "request.expired"),
+        ("rita", {"signed_at": START - DAY, "expires": START}, "request.expired"),
+        ("rita", {"action": "break-glass", "signed_at": START - 3 * DAY}, "request.expired"),
+        ("rita", notes(deadline=START + 8 * DAY), "request.deadline"),
+        (
+            "rita",
+            notes(evidence=tuple(replace(SCAN, name=str(each)) for each in range(33))),
+            "request.evidence",
+        ),
+        ("rita", notes(evidence=(SCAN, SCAN)), "request.name_twice"),
+        ("rita", {"artifacts": (subject("a;b"),)}, "request.name_character"),
+        ("rita", files(1000), "statement.too_large"),
+    ],
+)
+def test_a_request_is_taken_only_if_it_can_lead_somewhere(
+    by: str, changes: dict[str, Any], expected: str
+) -> None:
+    assert asks(Office(), by, **changes) == expected
+
+
+@for_each_row(
+    "rule, by, expected",
+    [
+        ({"requesters": names("managers")}, "alice", "request.not_allowed"),
+        ({"quorum": TWO_AND_A_SCAN}, "alice", "request.unreachable"),
+        ({"quorum": TWO_AND_A_SCAN, "requester_counts": True}, "alice", OK),
+    ],
+)
+def test_who_may_ask_follows_from_the_rule(rule: dict[str, Any], by: str, expected: str) -> None:
+    assert asks(office_releasing(**rule), by) == expected
+
+
+def test_a_request_leaves_room_for_an_approval_in_each_seat(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(admission, "MAX_QUORUM_BYTES", 20_000)
+    assert (asks(Office(), **files(5)), asks(Office(), **files(15))) == (OK, "request.too_large")
+
+
+def test_a_draft_is_judged_as_it_will_be_once_signed() -> None:
+    office = Office()
+
+    def foresee(draft: Statement, by: str = "rita") -> str:
+        return answer(admit, draft, key(by), office.state, office.store, at=office.now)
+
+    assert foresee(office.draft(), "alice") == "key.unlisted"
+    assert foresee(office.draft(artifacts=())) == MALFORMED
+    assert foresee(office.ask()) == "statement.repeated"
+    assert (
+        foresee(type("Later", (Statement,), {"TYPE": "later"})(signer="rita", signed_at=START))
+        == "format.unknown"
+    )
+
+
+def test_a_request_under_an_earlier_policy_must_be_signed_again() -> None:
+    office = Office()
+    draft = office.draft()
+    office.change()
+    assert sends(office, sign(draft, "rita"), key("rita")) == "statement.policy"
+
+
+def test_an_expired_policy_releases_nothing_and_still_revokes() -> None:
+    office = Office(expires=START + DAY)
+    office.release()
+    office.wait(DAY)
+    assert asks(office, version="2.0") == "policy.expired"
+    assert office.case(office.release(action="revoke")).is_witnessed
+
+
+def test_a_requester_replaces_their_own_request_and_nobody_elses() -> None:
+    office = Office()
+    first = office.ask()
+    assert asks(office, expires=START + 5 * DAY) == "request.open_exists"
+    assert asks(office, "bob", **notes(supersedes=first.digest)) == "request.supersedes"
+    assert asks(office, version="2.0", **notes(supersedes=first.digest)) == "request.supersedes"
+    assert asks(office, "ci", on_behalf_of="rita", **notes(supersedes=first.digest)) == "request.supersedes"
+    assert (asks(office, "bob", artifacts=(subject(content=b"evil"),)), office.case(first).ending) == (
+        OK,
+        None,
+    )
+    assert asks(office, **notes(supersedes=first.digest)) == OK
+    assert office.case(first).ending is Ending.SUPERSEDED
+
+
+def test_one_key_has_few_open_requests_and_uses_up_nobody_elses(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(admission, "MAX_OPEN_REQUESTS_PER_KEY", 2)
+    office = Office()
+    office.release()
+    assert [asks(office, "dan", version=each) for each in "234"] == [OK, OK, "request.too_many"]
+    assert [
+        asks(office, "dan/spare", version="4"),
+        asks(office, version="4"),
+        asks(office, "dan", "hold"),
+    ] == [OK] * 3
+
+
+def test_asking_and_cancelling_does_not_fill_the_disk(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(admission, "MAX_FAILURES_PER_DAY", 2)
+    office = Office()
+    for _ in range(2):
+        office.reject(office.ask(), "rita")
+    assert (asks(office, version="2"), asks(office, "bob", version="2")) == ("request.too_often", OK)
+    office.wait(DAY - MINUTE)
+    assert asks(office, version="2") == OK
+
+
+def test_releases_wait_while_too_many_lack_a_witness(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(admission, "MAX_UNWITNESSED_COMMITS", 1)
+    office = Office()
+    office.release(witness="")
+    assert (asks(office, version="2"), asks(office, action="hold")) == ("request.no_witness", OK)
+    office.look()
+    assert asks(office, version="2") == OK
+
+
+@for_each_row(
+    "by, changes, expected",
+    [
+        ("carol", {"checks": "scan"}, OK),
+        ("carol", {}, "decision.checks"),
+        ("bob/phone", {}, OK),
+        ("dan", {"checks": "scan"}, "decision.requester"),
+        ("rita", {}, "decision.no_role"),
+        ("alice", {"roles": "security"}, "decision.no_role"),
+        ("alice", {"notes": {"unknown": 1}}, MALFORMED),
+        ("alice", {"checks": " ".join(f"check{each}" for each in range(500))}, "statement.too_large"),
+    ],
+)
+def test_an_approval_is_taken_only_if_it_can_count(by: str, changes: dict[str, Any], expected: str) -> None:
+    office = office_releasing(quorum=TWO_AND_A_SCAN)
+    assert approves(office, office.ask("dan"), by, **changes) == expected
+
+
+def test_a_waived_check_is_not_needed() -> None:
+    office = office_releasing(quorum=TWO_AND_A_SCAN, waivable=names("scan"))
+    assert approves(office, office.ask(waivers=names("scan")), "carol") == OK
+
+
+def test_a_second_approval_must_add_something() -> None:
+    office = Office()
+    asked = office.ask()
+    answers = []
+    for by in ("bob/phone", "bob/phone", "alice", "alice", "bob", "bob", "bob/phone"):
+        office.wait(MINUTE)
+        answers.append(approves(office, asked, by) == OK)
+    assert answers == [True, False, True, False, True, False, False]
+
+
+def test_spare_approvals_do_not_crowd_out_a_needed_one_or_a_rejection(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(admission, "MAX_SPARE_DECISIONS", 1)
+    office = Office()
+    asked = office.approve(office.ask(), "alice")
+    assert [
+        approves(office, asked, "bob"),
+        rejects(office, asked, "bob"),
+        approves(office, asked, "carol"),
+    ] == ["ceremony.full", OK, OK]
+
+
+def test_no_approval_counts_from_the_deadline_on_even_before_the_abort() -> None:
+    office = Office()
+    asked = office.ask()
+    office.now += 3 * DAY - TICK
+    assert approves(office, asked, "alice") == OK
+    office.now += TICK
+    assert approves(office, asked, "carol") == "ceremony.expired"
+    office.now = asked.expires
+    assert rejects(office, asked, "carol") == "ceremony.expired"
+
+
+def test_a_rejection_is_final_and_only_a_veto_may_follow_it() -> None:
+    office = Office()
+    asked = office.reject(office.ask(), "carol", "")
+    assert (approves(office, asked, "carol"), rejects(office, asked, "carol", "managers")) == (
+        "decision.final",
+    ) * 2
+    assert rejects(office, asked, "ci") == "decision.no_role"
+    assert (rejects(office, asked, "carol"), approves(office, asked, "dan")) == (OK, "ceremony.vetoed")
+
+
+def test_a_wrong_clock_stops_no_veto() -> None:
+    office = Office()
+    assert attempt(office, office.submit, rejection("carol", office.ask(), START + DAY, ROLES)) == OK
+
+
+def test_a_passkey_vetoes_a_break_glass_and_never_approves_one() -> None:
+    office = Office()
+    asked = office.ask(action="break-glass")
+    assert (approves(office, asked, "bob/phone"), rejects(office, asked, "bob/phone")) == (
+        "statement.passkey",
+        OK,
+    )
+
+
+def test_a_statement_in_anothers_name_is_refused() -> None:
+    office = Office()
+    assert attempt(office, office.submit, sign(office.draft("alice"), "rita")) == "statement.signature"
+    assert approves(office, office.draft(), "alice") == "ceremony.unknown"

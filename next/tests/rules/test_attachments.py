@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a statement names, and what may come with it."""
+
+import pytest
+
+from quorumseal.kernel.statements import Rejection, Statement
+from quorumseal.rules.attachments import Attachment, check_attachments
+from quorumseal.rules.notes import (
+    Block,
+    DecisionNotes,
+    Evidence,
+    Reminder,
+    Report,
+    RequestNotes,
+    attachments_of,
+)
+from quorumseal.value import replace
+from tests.kernel.answers import FOREIGN, OK, answer
+from tests.stage.documents import START, request
+from tests.stage.office import POLICY
+from tests.stage.table import for_each_row
+
+
+def attached(size: int) -> Attachment:
+    return Attachment.of(b"x" * (size - 16), salt=bytes(16))
+
+
+def asking(reason: Attachment, *evidence: Attachment) -> Statement:
+    files = tuple(Evidence(name="scan", attachment=each.digest) for each in evidence)
+    notes = RequestNotes(deadline=START, reason=reason.digest, evidence=files)
+    return request("rita", POLICY, START, notes=notes.to_json())
+
+
+def test_a_salt_hides_the_content_behind_its_digest() -> None:
+    one, other = (Attachment.of(b"yes", salt=bytes([each]) * 16) for each in (1, 2))
+    assert (one.content, one.digest == other.digest) == (b"yes", False)
+    with pytest.raises(ValueError, match="salt"):
+        Attachment.of(b"yes", salt=b"")
+
+
+def test_each_kind_of_statement_names_its_attachments() -> None:
+    no = Rejection(signer="bob", signed_at=START, request=FOREIGN, roles=frozenset())
+    naming = [
+        replace(no, notes=DecisionNotes(findings=FOREIGN).to_json()),
+        replace(no, notes=DecisionNotes(reason=FOREIGN).to_json()),
+        Report(signer="bob", signed_at=START, request="", text=FOREIGN),
+        Block(signer="bob", signed_at=START, policy="", owner="bob", keys=frozenset(), reason=FOREIGN),
+    ]
+    silent = [no, replace(no, notes={"reason": 1}), Reminder(signer="bob", signed_at=START, request=FOREIGN)]
+    assert [attachments_of(each) for each in (*naming, *silent)] == [{FOREIGN}] * 4 + [set()] * 3
+
+
+@for_each_row(
+    "reason, evidence, expected",
+    [
+        (256 << 10, [1 << 20], OK),
+        ((256 << 10) + 1, [], "attachment.too_large"),
+        (1 << 20, [1 << 20], "attachment.too_large"),  # a text that is also called evidence
+        (20, [16 << 20], "attachment.too_large"),
+    ],
+)
+def test_texts_are_short_and_evidence_is_bounded(reason: int, evidence: list[int], expected: str) -> None:
+    attachments = [attached(each) for each in (reason, *evidence)]
+    assert answer(check_attachments, asking(*attachments), attachments) == expected
+
+
+def test_nothing_comes_with_a_statement_that_does_not_name_it() -> None:
+    assert answer(check_attachments, asking(attached(20)), [attached(21)]) == "attachment.unnamed"

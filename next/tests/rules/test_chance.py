@@ -1,0 +1,70 @@
+# SPDX-License-Identifier: Apache-2.0
+"""People who act at random, and what holds after each of their acts."""
+
+from collections.abc import Callable
+from random import Random
+
+import pytest
+
+from quorumseal.rules import labels
+from quorumseal.rules.cases import labelled_cases
+from quorumseal.rules.endings import find_ending
+from quorumseal.rules.notes import Extension
+from quorumseal.rules.standing import Condition, standing_of
+from quorumseal.rules.state import read_snapshot, revocations_of, write_snapshot
+from quorumseal.rules.step import next_change
+from quorumseal.value import replace
+from tests.kernel.answers import OK
+from tests.rules.attempts import approves, asks, attempt, declares, rejects, verdict
+from tests.stage.documents import DAY, HOUR, MINUTE, subject
+from tests.stage.office import TERMS, Office
+from tests.stage.table import for_each_row
+
+PEOPLE = ("alice", "bob", "bob/phone", "carol", "dan", "dan/spare", "rita")
+AT_ONCE = replace(TERMS, at_once=True).to_json()
+
+
+def act(office: Office, chance: Random) -> None:
+    by, action = chance.choice(PEOPLE), chance.choice(["release", "release", "break-glass", "hold", "revoke"])
+    files = (subject(content=chance.choice([b"a", b"b", b"c", b"d"])),)
+    known = frozenset(each.commit for each in revocations_of(office.state, office.store))
+    lifts = known if action == "release" and chance.random() < 0.5 else frozenset()
+    acts: list[tuple[float, Callable[[], object]]] = [
+        (10, lambda: asks(office, by, action, chance.choice("123"), artifacts=files, lifts=lifts)),
+        (3, lambda: attempt(office, office.look, chance.choice(["alice", "bob", "carol"]))),
+        (2, lambda: office.wait(chance.choice([10 * MINUTE, HOUR, DAY]))),
+        (0.2, lambda: attempt(office, office.block, chance.choice(["carol", "dan"]), by)),
+        (0.2, lambda: attempt(office, office.change, notes=AT_ONCE)),
+    ]
+    if office.state.open:
+        asked = chance.choice(list(office.state.open.values())).request
+        acts += [
+            (25, lambda: approves(office, asked, by)),
+            (2, lambda: rejects(office, asked, by)),
+            (2, lambda: declares(office, Extension, by, request=asked.digest, deadline=office.now + 4 * DAY)),
+        ]
+    chance.choices([each for _, each in acts], [weight for weight, _ in acts])[0]()
+
+
+@pytest.mark.slow
+@for_each_row("seed", range(2))
+def test_nothing_is_left_undone_and_no_version_stands_with_two_sets_of_bytes(seed: int) -> None:
+    office, chance = Office(), Random(seed)
+    for _ in range(200):
+        office.wait(MINUTE)
+        act(office, chance)
+        state = office.state
+        assert not any(find_ending(each, state, office.store, at=office.now) for each in state.open.values())
+        assert office.now < next_change(state)
+    assert read_snapshot(write_snapshot(office.state), office.store) == office.state
+
+    office.look("alice")
+    released = labelled_cases(office.store, labels.released("widget"))
+    assert released
+    unrevoked = set()
+    for case in released:
+        condition = standing_of(case, office.state, office.store, at=office.now).condition
+        assert not case.is_witnessed or (verdict(office, case.request) == OK) == (condition is Condition.GOOD)
+        if condition is not Condition.REVOKED:
+            unrevoked.add((case.request.version, case.request.artifacts))
+    assert len(unrevoked) == len({version for version, _ in unrevoked})

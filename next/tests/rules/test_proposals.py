@@ -1,0 +1,217 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Enrolments, and what makes a proposal the next policy."""
+
+from typing import Any
+
+import pytest
+
+from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
+from quorumseal.rules.cases import Ending
+from quorumseal.rules.history import MemoryStore
+from quorumseal.rules.proposals import (
+    Enrolment,
+    awaited_signers,
+    check_follows,
+    merge_proposals,
+    open_enrolment,
+    sign_proposal,
+    signed_policy_of,
+)
+from quorumseal.rules.step import Step
+from quorumseal.rules.terms import AgentKey
+from quorumseal.value import replace
+from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer, reread
+from tests.rules.attempts import attempt
+from tests.stage.documents import DAY, START, need, revoked_keys, sign, signer
+from tests.stage.keys import key, secret
+from tests.stage.office import POLICY, ROOT, TERMS, Office, founding, witnessed_log
+from tests.stage.table import for_each_row
+
+NEW_LOG = witnessed_log(origin="log.acme.example/2")
+
+
+def agent(label: str) -> dict[str, Any]:
+    return {"notes": replace(TERMS, agents=(*TERMS.agents, AgentKey(name="erin", key=key(label)))).to_json()}
+
+
+@for_each_row(
+    "keys, by, expected",
+    [
+        ("erin agent code", "erin agent code", OK),
+        ("- agent code", "agent code", OK),
+        ("erin agent erin", "erin agent", OK),
+        ("alice agent code", "agent code", "enrolment.signature"),
+        ("alice agent code", "thief agent code", "enrolment.signature"),
+        ("erin agent code", "erin agent code thief", "enrolment.signature"),
+        ("erin agent bob/phone", "erin agent bob/phone", "enrolment.signature"),
+        ("erin erin code", "erin code", "enrolment.agent_key"),
+        ("erin agent/p256 code", "erin agent/p256 code", "enrolment.agent_key"),
+    ],
+)
+def test_all_keys_of_an_enrolment_sign_it(keys: str, by: str, expected: str) -> None:
+    own, agents, voucher = keys.split()
+    enrolment = Enrolment(
+        organisation="acme",
+        name="erin",
+        key=None if own == "-" else key(own),
+        agent_key=key(agents),
+        voucher=key(voucher),
+    )
+    assert answer(open_enrolment, sign(enrolment, by)) == expected
+
+
+@pytest.mark.slow
+@for_each_row(
+    "changes, expected",
+    [
+        ({}, OK),
+        ({"root": ROOT}, OK),
+        ({"notes": None}, OK),
+        ({"history": ()}, "proposal.stale"),
+        ({"history": (FOREIGN,), "log": NEW_LOG}, "proposal.stale"),
+        ({"seen": FOREIGN}, "proposal.seen"),
+        ({"seen": FOREIGN, "log": NEW_LOG}, "proposal.inherited"),
+        ({"revoked_keys": revoked_keys("old", FOREIGN)}, "proposal.seen"),
+        ({"root": replace(ROOT, organisation="evil")}, "proposal.organisation"),
+        ({"root": replace(ROOT, quorum=(need("root", 4),))}, "proposal.root"),
+        (
+            {
+                "root": replace(
+                    ROOT,
+                    signers=(
+                        ROOT.signers[0],
+                        signer("bob/phone", "root"),
+                        signer("ci", "root", machine=True),
+                    ),
+                )
+            },
+            "proposal.root",
+        ),
+        (
+            {
+                "root": replace(ROOT, signers=(*ROOT.signers, signer("old", "root"))),
+                "revoked_keys": revoked_keys("old"),
+            },
+            "policy.invalid",
+        ),
+        ({"log": witnessed_log(threshold=4)}, "proposal.witnesses"),
+        ({"log": witnessed_log(by="log/p256")}, "proposal.witnesses"),
+        (agent("alice"), "proposal.agents"),
+        (agent("alice/witness"), "proposal.agents"),
+        (agent("old") | {"revoked_keys": revoked_keys("old")}, "proposal.agents"),
+        ({"notes": TERMS.to_json() | {"unknown": 1}}, MALFORMED),
+        ({"notes": {"long": "x" * (1 << 20)}}, "proposal.too_large"),
+        ({"expires": START}, "proposal.expired"),
+        ({"by": "alice dan"}, "proposal.unsigned"),
+    ],
+)
+def test_a_proposal_is_adopted_only_if_work_can_go_on_under_it(
+    changes: dict[str, Any], expected: str
+) -> None:
+    office = Office()
+    assert attempt(office, office.change, **changes) == expected
+
+
+def test_a_founding_has_a_first_root_and_all_its_members_sign() -> None:
+    step = Step(None, MemoryStore(), at=START)
+    assert awaited_signers(founding(by="alice bob dan"), None) == ("carol",)
+    assert answer(step.adopt, founding(by="alice bob")) == "proposal.unsigned"
+    assert answer(step.adopt, replace(founding(), root_payload=None)) == "proposal.root"
+    assert answer(step.adopt, founding(replace(ROOT, previous=FOREIGN))) == "proposal.stale"
+    assert answer(signed_policy_of, founding(replace(ROOT, quorum=(need("root", 4),))), None) == "root.quorum"
+
+
+def test_the_old_root_signs_a_new_one_and_the_new_one_signs_the_policy() -> None:
+    office = Office()
+    proposal = office.propose("", replace(ROOT, signers=(ROOT.signers[0], signer("dan", "root"))))
+    for label, awaited in ("alice", ("bob", "carol", "dan")), ("dan", ("bob", "carol")), ("carol", ()):
+        proposal = sign_proposal(proposal, secret(label), office.state)
+        assert awaited_signers(proposal, office.state) == awaited
+    assert attempt(office, office.adopt, replace(proposal, root_payload=None)) == "proposal.stale"
+    assert attempt(office, office.adopt, proposal) == OK
+
+
+def test_nobody_spoils_or_pads_the_signatures_of_others() -> None:
+    office = Office()
+    kept = office.propose("alice")
+    false = sign(POLICY, "alice bob dan").signatures
+    assert (
+        merge_proposals(kept, replace(kept, policy_signatures=false, root_signatures=false), office.state)
+        == kept
+    )
+    assert merge_proposals(None, replace(kept, policy_signatures=false), office.state) == office.propose("")
+    assert merge_proposals(kept, office.propose("bob"), office.state) == office.propose("alice bob")
+    assert reread(kept) == kept
+    assert answer(reread, replace(kept, policy_signatures=false * 2)) == MALFORMED
+
+
+def test_a_blocked_key_governs_only_if_the_root_would_be_locked_out() -> None:
+    office = Office()
+    proposal = office.propose("alice carol")
+    office.block("carol", "carol")
+    assert awaited_signers(proposal, office.state) == ("bob",)
+    office.block("bob", "dan rita")
+    assert attempt(office, office.adopt, proposal) == OK
+
+
+def test_a_draft_may_be_older_than_the_last_release_and_not_than_the_last_policy() -> None:
+    office = Office()
+    office.release()
+    assert attempt(office, office.change, seen=FIRST_HEAD) == OK
+    assert attempt(office, office.change, seen=FIRST_HEAD) == "proposal.seen"
+    assert (
+        attempt(office, office.adopt, replace(office.propose(), inherited=(Outcome(commit=FOREIGN),)))
+        == "proposal.seen"
+    )
+
+
+@for_each_row(
+    "kept, expected",
+    [
+        (slice(3), OK),
+        (slice(1, 3), OK),
+        (slice(2), "proposal.inherited"),
+        (slice(2, 3), "proposal.inherited"),
+    ],
+)
+def test_a_new_log_inherits_each_revocation_and_all_since_the_last_policy(kept: slice, expected: str) -> None:
+    office = Office()
+    office.release()
+    office.release(action="revoke")
+    office.change()
+    office.release("2.0")
+    inherited = office.propose(log=NEW_LOG).inherited[kept]
+    proposal = replace(office.propose(log=NEW_LOG, seen=heads_of(inherited)[-1]), inherited=inherited)
+    assert (
+        answer(check_follows, proposal, office.state, office.store)
+        == attempt(office, office.adopt, proposal)
+        == expected
+    )
+
+
+@for_each_row(
+    "changes, waits",
+    [
+        ({}, True),
+        (agent("erin"), True),
+        ({"notes": replace(TERMS, at_once=True).to_json()}, False),
+        ({"signers": POLICY.signers[:-1]}, False),
+        ({"notes": replace(TERMS, agents=TERMS.agents[:-1]).to_json()}, False),
+        ({"log": NEW_LOG}, False),
+    ],
+)
+def test_a_policy_waits_for_open_requests_unless_it_is_urgent(
+    changes: dict[str, Any], *, waits: bool
+) -> None:
+    office = Office()
+    asked = office.ask()
+    assert attempt(office, office.change, **changes) == ("proposal.waiting" if waits else OK)
+    assert office.case(asked).ending is (None if waits else Ending.VOID)
+
+
+def test_a_policy_waits_for_a_witness_while_one_could_still_help() -> None:
+    office = Office()
+    office.release(witness="")
+    assert attempt(office, office.change) == "proposal.waiting"
+    office.now += 7 * DAY
+    assert attempt(office, office.change) == OK

@@ -1,0 +1,195 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Folding a log, also one that a hostile coordinator wrote."""
+
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.kernel.entries import Entry, EntryType, heads_of, read_entry
+from quorumseal.kernel.ledger import Adoption
+from quorumseal.proofs.strict_json.values import read_instant
+from quorumseal.refusal import Refusal
+from quorumseal.rules import labels
+from quorumseal.rules.cases import Ending, cases_of, newest_releases
+from quorumseal.rules.history import MemoryStore
+from quorumseal.rules.notes import Block, Extension, Reminder
+from quorumseal.rules.policies import all_logs, all_policies, load_policy
+from quorumseal.rules.proposals import signed_policy_of
+from quorumseal.rules.state import (
+    LogState,
+    advance,
+    begin,
+    check_pinned,
+    outcomes_of,
+    read_snapshot,
+    write_snapshot,
+)
+from quorumseal.rules.step import has_arrived
+from quorumseal.rules.terms import Terms
+from quorumseal.value import replace
+from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer
+from tests.rules.attempts import attempt
+from tests.stage.documents import DAY, HOUR, START, Governance, rejection, sign
+from tests.stage.keys import key
+from tests.stage.log import WrittenLog
+from tests.stage.office import POLICY, ROLES, ROOT, Office, witnessed_log
+from tests.stage.table import for_each_row
+
+LOGS = sorted((Path(__file__).parents[2] / "conformance" / "logs").iterdir())
+
+
+def reread(state: LogState, store: MemoryStore) -> LogState:
+    again = read_snapshot(write_snapshot(state), store)
+    assert again == state
+    return again
+
+
+@pytest.mark.slow
+@for_each_row("folder", LOGS, ids=lambda folder: folder.name)
+def test_a_reader_that_restarts_after_each_entry_judges_as_the_kernels_witness(folder: Path) -> None:
+    told, store = json.loads((folder / "log.json").read_bytes()), MemoryStore()
+    at, state = read_instant(told["at"]), None
+    try:
+        for line in (folder / "entries.jsonl").read_bytes().split(b"\n")[:-1]:
+            entry = read_entry(line)
+            state = reread(
+                advance(state, entry, store, at=at)
+                if state
+                else begin(entry, store, pinned=told["root"], at=at),
+                store,
+            )
+    except Refusal as refusal:
+        found: dict[str, Any] = {"refused": {"index": len(store.entries), "code": refusal.code}}
+    else:
+        assert state is not None
+        found = {
+            "accepted": {"head": heads_of(outcomes_of(state, store))[-1], "checkpoint": state.checkpoint.text}
+        }
+    assert found.items() <= told.items()
+
+
+def busy_office() -> Office:
+    office = Office(log=witnessed_log(threshold=2))
+    office.release(witness="alice bob")
+    office.change(root=replace(ROOT, signers=ROOT.signers[:2]))
+    office.release(action="revoke", witness="alice bob")
+    office.change(log=witnessed_log(threshold=2, origin="log.acme.example/2"))
+    office.release("2.0", witness="alice bob")
+    office.release("2.0", product="gadget")
+    office.declare(Reminder, "bob", request=office.approve(office.ask(version="3.0"), "alice").digest)
+    office.block("dan", "alice bob", invitation=key("invitation"))
+    return office
+
+
+def test_a_new_reader_and_a_snapshot_come_to_the_writers_state() -> None:
+    office, store = busy_office(), MemoryStore()
+    first, *others = (each.entry for each in office.store.entries)
+    state = begin(first, store, pinned=None, at=office.now)
+    assert answer(check_pinned, state, office.state.root.digest) == "root.not_pinned"
+    for entry in others:
+        state = advance(state, entry, store, at=office.now)
+    check_pinned(state, office.state.root.digest)
+    assert reread(state, store) == office.state
+    assert (state.ledger.outcomes, state.ledger.opened) == ((), {})
+    assert answer(read_snapshot, write_snapshot(state), MemoryStore()) == "policy.unknown"
+    assert (
+        answer(
+            read_snapshot, write_snapshot(state).replace(b'"edge":[', b'"edge":["%b",' % (b"0" * 64)), store
+        )
+        == MALFORMED
+    )
+
+
+def test_a_history_finds_releases_policies_and_logs() -> None:
+    store = busy_office().store
+    newest = newest_releases(store, 3)
+    assert [each[1:] for each in newest] == [("widget", "3.0"), ("gadget", "2.0"), ("widget", "2.0")]
+    assert [each[2] for each in newest_releases(store, 9, product="widget", before=newest[0][0])] == [
+        "2.0",
+        "1.0",
+    ]
+    assert [each.request.action for each in cases_of(store, "widget", "1.0")] == ["release", "revoke"]
+    policies = all_policies(store)
+    assert [len(each.root.signers) for each in policies] == [3, 2, 2]
+    assert all_logs(store) == [policies[0], load_policy(store, policies[2].policy.digest)]
+
+
+def test_no_stranger_passes_for_the_successor_of_a_pinned_root() -> None:
+    true = Office().state.root.digest
+    posing = WrittenLog(Governance.found(replace(ROOT, previous=true), POLICY, "alice bob"), START)
+    assert answer(begin, posing.entries[0], MemoryStore(), pinned=None, at=START) == "root.chain"
+
+
+def test_no_origin_is_used_twice() -> None:
+    office = Office()
+    office.change(log=witnessed_log(origin="log.acme.example/2"))
+    back = office.propose(log=witnessed_log())
+    body = Adoption(signed=signed_policy_of(back, office.state), inherited=()).to_json()
+    entry = Entry(type=EntryType.POLICY, at=START, policy=back.policy.digest, body=body)
+    assert attempt(office, advance, office.state, entry, office.store, at=START) == "log.origin"
+    assert attempt(office, office.adopt, back) == "log.origin"
+
+
+def test_unreadable_terms_stop_no_witness() -> None:
+    first = WrittenLog(
+        Governance.found(ROOT, replace(POLICY, notes={"agents": 1}), "alice bob"), START
+    ).entries[0]
+    assert begin(first, MemoryStore(), pinned=None, at=START).terms == Terms()
+
+
+def test_a_note_that_is_unknown_forged_misplaced_or_against_the_rules_counts_for_nothing() -> None:
+    office = Office()
+    other, asked = office.ask(version="2.0"), office.ask()
+    longer = Extension(signer="rita", signed_at=START, request=asked.digest, deadline=asked.expires)
+    block = Block(
+        signer="carol", signed_at=START, policy=asked.policy, owner="carol", keys=frozenset({key("carol").id})
+    )
+    before = office.state
+    for body in None, {}, {"cosigned": 1}, {"payload": "?"}:
+        office.force("note", body, asked)
+        office.force("note", body)
+    for envelope, about in (
+        (rejection("carol", asked, START, ROLES), asked),  # a parked veto
+        (sign(longer, "thief"), asked),
+        (sign(longer, "alice"), asked),
+        (sign(longer, "rita alice"), asked),
+        (sign(longer, "rita"), other),
+        (sign(longer, "rita"), None),
+        (sign(replace(longer, signer="alice"), "alice"), asked),
+        (sign(replace(longer, request=FOREIGN), "rita"), replace(asked, digest=FOREIGN)),
+        (sign(block, "alice"), None),
+        (sign(block, "carol"), asked),
+    ):
+        office.force("note", envelope.to_json(), about)
+        assert not has_arrived(envelope, office.store)
+    assert replace(office.state, ledger=before.ledger) == before
+    assert len(office.store.find(labels.ceremony(asked.digest))) == 1
+
+
+def test_a_declaration_counts_once_however_often_it_is_logged() -> None:
+    office = Office()
+    asked = office.ask()
+    reminder = sign(Reminder(signer="bob", signed_at=START, request=asked.digest), "bob")
+    for _ in range(2):
+        office.force("note", reminder.to_json(), asked)
+        office.wait(2 * HOUR)
+    assert len(office.case(asked).declared) == 1
+
+
+@for_each_row("body", [None, {"ending": "committed"}, {"ending": ["expired"]}])
+def test_an_abort_never_passes_for_a_commit(body: Any) -> None:
+    office = Office()
+    asked = office.ask()
+    office.force("abort", body, asked)
+    assert office.case(asked).ending is Ending.VOID
+
+
+def test_a_vetoed_request_does_not_open_again() -> None:
+    office = Office()
+    asked = office.reject(office.ask(), "carol")
+    office.wait(DAY)
+    assert attempt(office, office.force, "statement", sign(asked, "rita").to_json(), asked) == "log.ceremony"
+    assert attempt(office, office.submit, sign(asked, "rita")) == OK
+    assert not office.state.open

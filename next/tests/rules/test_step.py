@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a step writes, beyond what the rules demand."""
+
+from datetime import timedelta
+
+import pytest
+
+from quorumseal.kernel.signers import Key
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.history import MemoryStore
+from quorumseal.rules.notes import Reminder
+from quorumseal.rules.step import Step, has_arrived, next_change
+from tests.kernel.answers import TICK, answer
+from tests.stage.documents import DAY, START, approval, sign
+from tests.stage.office import ROLES, Office
+
+
+def written(office: Office, start: int = 0) -> str:
+    return " ".join(each.entry.type for each in office.store.entries[start:])
+
+
+def test_a_status_follows_each_policy_each_commit_and_each_quiet_day() -> None:
+    office = Office()
+    office.release()
+    assert written(office) == "policy status statement statement statement commit status note"
+    assert next_change(office.state) == office.now + DAY
+    office.wait(DAY - TICK)
+    assert written(office, 8) == ""
+    office.wait(TICK)
+    assert written(office, 8) == "status"
+
+
+def test_sending_a_statement_again_writes_nothing_even_after_its_end() -> None:
+    office = Office()
+    asked = office.ask()
+    envelope = approval("carol", asked, office.now, ROLES)
+    assert not has_arrived(envelope, office.store)
+    first = office.submit(envelope)
+    office.approve(asked, "alice")
+    size = office.state.size
+    assert (office.submit(envelope), office.state.size, has_arrived(envelope, office.store)) == (
+        first,
+        size,
+        True,
+    )
+
+
+def test_the_instant_has_milliseconds_and_never_goes_back() -> None:
+    office = Office()
+    assert Step(office.state, office.store, at=START - DAY).at == START
+    assert Step(office.state, office.store, at=START + timedelta(microseconds=1999)).at == START + TICK
+
+
+def test_nothing_is_written_before_the_founding() -> None:
+    step = Step(None, store := MemoryStore(), at=START)
+    step.settle()
+    assert answer(step.submit, sign(Office().draft(), "rita")) == answer(step.cosign, b"") == "log.empty"
+    assert not store.entries
+
+
+def test_each_signature_is_verified_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    office, verified, has_signed = Office(), [], Key.has_signed
+
+    def counting(key: Key, envelope: Envelope) -> bool:
+        verified.append(envelope)
+        return has_signed(key, envelope)
+
+    monkeypatch.setattr(Key, "has_signed", counting)
+    asked = office.ask()
+    office.declare(Reminder, "bob", request=asked.digest)
+    office.approve(asked)
+    assert len(verified) == 4
