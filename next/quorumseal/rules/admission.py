@@ -172,14 +172,13 @@ def _admit_approval(approval: Approval, key: Key, case: Case, state: LogState, a
     require(key.is_passkey or not lacking, "decision.checks", release=release, checks=tuple(sorted(lacking)))
 
     # A second approval helps only with more: another role, a check, or an own key after a passkey.
-    longer = _with(ceremony, approval, key)
-    if _seated(tally_of(longer, state.blocked)) == _seated(tally_of(ceremony, state.blocked)):
-        counted = (each.key for each in own if each.key.id not in state.blocked)
-        is_first = all(each.is_passkey and not key.is_passkey for each in counted)
-        require(is_first, "decision.repeated", release=release)
-        size = sum(len(each.entry.data) for each in case.chain)
-        has_room = size < MAX_SPARE_BYTES and len(ceremony.decisions) < MAX_SPARE_DECISIONS
-        require(has_room, "ceremony.full", release=release)
+    counted = (each.key for each in own if each.key.id not in state.blocked)
+    is_first = all(each.is_passkey and not key.is_passkey for each in counted)
+    size = sum(len(each.entry.data) for each in case.chain)
+    if not is_first or size >= MAX_SPARE_BYTES or len(ceremony.decisions) >= MAX_SPARE_DECISIONS:
+        before, after = (tally_of(each, state.blocked) for each in (ceremony, _with(ceremony, approval, key)))
+        if _seated(after) == _seated(before):
+            raise Refusal("ceremony.full" if is_first else "decision.repeated", release=release)
 
 
 def _admit_rejection(rejection: Rejection, key: Key, case: Case, at: datetime) -> None:

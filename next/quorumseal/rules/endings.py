@@ -5,6 +5,7 @@ from datetime import datetime
 
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.policy import Action
+from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.statements import Approval, Rejection, Request
 from quorumseal.kernel.tally import count
 from quorumseal.refusal import Refusal
@@ -20,10 +21,14 @@ from quorumseal.value import replace
 def find_ending(case: Case, state: LogState, history: History, *, at: datetime) -> Ending | None:
     """Return how an open ceremony must end now, if it must."""
     ending = _find_decided(case.ceremony, state) or _find_overtaken(case.request, state, history, at)
-    if ending is not None or at < ends_at(case, state):
+    if ending is not None:
         return ending
-    is_in_time = commits_at(case, state) is not None and at < last_chance(case.ceremony)
-    return Ending.COMMITTED if is_in_time else Ending.EXPIRED
+    commits = commits_at(case, state)
+    if at >= last_chance(case.ceremony):
+        return Ending.EXPIRED
+    if at < (commits or case.deadline):
+        return None
+    return Ending.COMMITTED if commits else Ending.EXPIRED
 
 
 def _find_decided(ceremony: Ceremony, state: LogState) -> Ending | None:
@@ -76,12 +81,11 @@ def commits_at(case: Case, state: LogState) -> datetime | None:
 def _find_quorum_time(case: Case, state: LogState) -> datetime | None:
     """Return since when the approvals that still count have been enough."""
     ceremony, met = case.ceremony, None
-    decisions = list(ceremony.decisions)
+    decisions, seats = list(ceremony.decisions), count_seats(ceremony.rule.quorum if ceremony.rule else ())
     for index in reversed(range(len(decisions))):
         if isinstance(decisions[index].decision, Approval):
-            if not count(
-                replace(ceremony, decisions=tuple(decisions)), ceremony.policy, state.blocked
-            ).is_approved:
+            so_far = replace(ceremony, decisions=tuple(decisions))
+            if len(decisions) < seats or not count(so_far, ceremony.policy, state.blocked).is_approved:
                 break
             met = case.chain[index + 1].entry.at
             del decisions[index]
