@@ -255,6 +255,10 @@ class Agent:
             self._opened[source] = unlock_key(source, self.settings.passphrase_file)
         return self._opened[source]
 
+    def keep_open(self, source: str, key: PrivateKey) -> None:
+        """Sign with a key that this process has just made, without asking for its passphrase."""
+        self._opened[source] = key
+
     def _find_listed(self, state: LogState) -> tuple[str, Key] | None:
         """``next_key`` takes over once it is listed.  A missing key matters only if no other is listed."""
         listed = [

@@ -18,7 +18,7 @@ from quorumseal.value import replace
 from quorumseal.wire.invitations import Invitation
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentSettings, Home
-from signer_agent.organisation.own_keys import KeyChoice, choose_key, sign_enrolment
+from signer_agent.organisation.own_keys import ChosenKey, KeyChoice, choose_key, sign_enrolment
 
 _CERTIFICATE: Final = "coordinator.pem"
 _ENROLLED: Final = "enrolled"
@@ -27,7 +27,7 @@ _ENROLLED: Final = "enrolled"
 
 def prepare_home(
     home: Home, invitation: Invitation, choice: KeyChoice, screen: Screen, *, is_air_gapped: bool, yes: bool
-) -> None:
+) -> ChosenKey | None:
     """Make keys and settings.  A home that has them keeps its keys and its root, and only moves."""
     earlier = home.read_settings() if home.has_joined else None
     if earlier and (earlier.organisation, earlier.name) != (invitation.organisation, invitation.name):
@@ -43,15 +43,17 @@ def prepare_home(
     )
     # The coordinator may have refused the key of an earlier run.
     chooses_again = settings.key and (choice.source or choice.is_new) and not has_enrolled(home)
+    chosen = None
     if chooses_again or (signs and earlier is None):
-        source = choose_key(choice, home.folder / "signing.key", screen, yes=yes)
-        settings = replace(settings, key=source)
+        chosen = choose_key(choice, home.folder / "signing.key", screen, yes=yes)
+        settings = replace(settings, key=chosen.source)
     settings = replace(settings, passphrase_file=choice.passphrase_file or settings.passphrase_file)
     if earlier is None and not os.path.lexists(settings.agent_key):
         create_key_file(str(settings.agent_key), None)
     home.write_settings(
         replace(settings, coordinator=invitation.address, certificate=_keep(home, certificate))
     )
+    return chosen
 
 
 def enrol(agent: Agent, invitation: Invitation) -> None:

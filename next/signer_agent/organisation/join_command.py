@@ -52,11 +52,15 @@ def run(arguments: Namespace) -> int:
     is_air_gapped = bool(arguments.out or arguments.source)
     goes_on = arguments.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
     invitation = None if goes_on else _read_line(arguments.line)
+    choice, chosen = KeyChoice.of(arguments), None
     if invitation is not None:
-        choice = KeyChoice.of(arguments)
-        prepare_home(home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=arguments.yes)
+        chosen = prepare_home(
+            home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=arguments.yes
+        )
     is_first_time = home.read_trust() is None
     with open_agent(arguments) as agent, explaining(home):
+        if chosen and chosen.made:
+            agent.keep_open(chosen.source, chosen.made)
         if invitation is not None and (is_first_time or not _is_listed(agent, agent.state)):
             enrol(agent, invitation)
         if is_first_time:

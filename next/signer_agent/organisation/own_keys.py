@@ -39,6 +39,14 @@ class KeyChoice(Value):
         )
 
 
+class ChosenKey(Value, kw_only=False):
+    """A key source."""
+
+    source: str
+    made: PrivateKey | None = None
+    """A new key is still open, so nobody types its passphrase a third time."""
+
+
 def add_key_options(parser: ArgumentParser) -> None:
     which, locked = parser.add_mutually_exclusive_group(), parser.add_mutually_exclusive_group()
     which.add_argument("--key", metavar="SOURCE", help="a key file, or a fingerprint that ssh-add -l shows")
@@ -49,25 +57,24 @@ def add_key_options(parser: ArgumentParser) -> None:
     locked.add_argument("--no-passphrase", action="store_true", help="keep a new key without a passphrase")
 
 
-def choose_key(choice: KeyChoice, new_file: Path, screen: Screen, *, yes: bool) -> str:
-    """Return the source of the key that was named, of an own SSH key, or of a new one."""
+def choose_key(choice: KeyChoice, new_file: Path, screen: Screen, *, yes: bool) -> ChosenKey:
+    """Return the key that was named, an own SSH key, or a new one."""
     if choice.source is not None:
         read_public_key(choice.source)
-        return choice.source
+        return ChosenKey(choice.source)
     own = [] if choice.is_new else find_own_keys()
     if own and is_forwarded():
         screen.say(
             Mark.WARNING, "Your ssh-agent is forwarded: this machine's administrators can sign with it"
         )
     chosen = (own[0] if yes else _ask_which(own, screen)) if own else None
-    return chosen or make_key(choice, new_file)
+    return ChosenKey(chosen) if chosen else make_key(choice, new_file)
 
 
-def make_key(choice: KeyChoice, file: Path) -> str:
+def make_key(choice: KeyChoice, file: Path) -> ChosenKey:
     """Keep the key of an earlier run: the coordinator may have it."""
-    if not os.path.lexists(file):
-        create_key_file(str(file), _new_passphrase(choice))
-    return str(file)
+    made = None if os.path.lexists(file) else create_key_file(str(file), _new_passphrase(choice))
+    return ChosenKey(str(file), made)
 
 
 def find_key(source: str) -> Key | None:

@@ -16,7 +16,7 @@ from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import print_json
 from quorumseal.value import replace
 from signer_agent.agent import Agent, add_agent_options, open_agent
-from signer_agent.organisation.own_keys import KeyChoice, find_key, make_key, sign_enrolment
+from signer_agent.organisation.own_keys import ChosenKey, KeyChoice, find_key, make_key, sign_enrolment
 from signer_agent.organisation.screens import CARRY, open_screen
 
 ABOUT = """\
@@ -39,12 +39,12 @@ def run(arguments: Namespace) -> int:
         if present.id in state.blocked:
             reason = "Your key is blocked, so it vouches for no other"
             raise ExplainedError("key.blocked", reason, "Join again in a new home, by a new invitation.")
-        source = (
-            resolve_source(arguments.key, Path.cwd())
+        chosen = (
+            ChosenKey(resolve_source(arguments.key, Path.cwd()))
             if arguments.key
             else _make_key(agent, present, is_spare=arguments.spare, no_passphrase=arguments.no_passphrase)
         )
-        new = Key.of(read_public_key(source))
+        source, new = chosen.source, Key.of(read_public_key(chosen.source))
         if new.id in {key.id for key in state.policy.keys} | {key.id for key in state.policy.revoked_keys}:
             raise ExplainedError(
                 "key.taken",
@@ -54,7 +54,7 @@ def run(arguments: Namespace) -> int:
         screen.say(Mark.WAITING, "Add a spare key?" if arguments.spare else "Change to a new key?")
         screen.facts([("present", fingerprint(present)), ("new", fingerprint(new))])
         confirm(yes=arguments.yes)
-        _enrol(agent, source, present, is_spare=arguments.spare)
+        _enrol(agent, chosen, present, is_spare=arguments.spare)
         if arguments.json:
             print_json({"done": True, "key": fingerprint(new), "source": source})
         else:
@@ -62,7 +62,7 @@ def run(arguments: Namespace) -> int:
     return Exit.DONE
 
 
-def _make_key(agent: Agent, present: Key, *, is_spare: bool, no_passphrase: bool) -> str:
+def _make_key(agent: Agent, present: Key, *, is_spare: bool, no_passphrase: bool) -> ChosenKey:
     """Name it after what it follows, so that a second run finds it, and a later rotation does not."""
     follows = (agent.state.policy.digest if is_spare else present.id).partition(":")[2][:8]
     choice = KeyChoice(
@@ -71,9 +71,13 @@ def _make_key(agent: Agent, present: Key, *, is_spare: bool, no_passphrase: bool
     return make_key(choice, agent.home.folder / f"{'spare' if is_spare else 'signing'}-{follows}.key")
 
 
-def _enrol(agent: Agent, source: str, present: Key, *, is_spare: bool) -> None:
-    settings = agent.settings
-    keys = [agent.open_signing_key(), unlock_key(source, settings.passphrase_file), agent.open_agent_key()]
+def _enrol(agent: Agent, chosen: ChosenKey, present: Key, *, is_spare: bool) -> None:
+    settings, source = agent.settings, chosen.source
+    keys = [
+        agent.open_signing_key(),
+        chosen.made or unlock_key(source, settings.passphrase_file),
+        agent.open_agent_key(),
+    ]
     enrolment = Enrolment(
         organisation=settings.organisation,
         name=settings.name,
