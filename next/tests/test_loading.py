@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What runs in a process that opens a signing key, and how many commands there are: neither grows back."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from quorumseal.cli.table import COMMANDS
+from tests.stage.team import Team
+
+ROOT = Path(__file__).resolve().parents[1]
+MAX_LINES_LOADED = 15_000
+MAX_COMMANDS = 45
+UNWANTED = {"coordinator", "quorumseal_addons", "sqlalchemy", "tarfile", "xml", "zipfile"}
+
+
+@pytest.mark.slow
+def test_approve_loads_few_lines_and_no_reader_of_archives_or_reports(team: Team) -> None:
+    team.found().release("1.0", approvers="bob")
+    team.environment["PYTHONVERBOSE"] = "1"
+    loaded = set(re.findall(r"(?m)^import '([\w.]+)'", team.run("carol", "approve widget@1.0 --yes").err))
+    places = (ROOT.joinpath(*name.split(".")) for name in loaded)
+    files = (place / "__init__.py" if place.is_dir() else place.with_suffix(".py") for place in places)
+    assert "signer_agent.replica.witness" in loaded
+    assert sum(file.read_bytes().count(b"\n") for file in files if file.exists()) <= MAX_LINES_LOADED
+    assert not loaded & UNWANTED
+
+
+def test_there_are_few_commands() -> None:
+    assert len(COMMANDS) <= MAX_COMMANDS
