@@ -18,6 +18,7 @@ from quorumseal.refusal import Refusal
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import print_json
+from quorumseal.wire.link import Pending
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organisation import proposals
 from signer_agent.organisation.screens import explaining, open_screen
@@ -49,6 +50,7 @@ def sign_what_waits(agent: Agent, named: str | None, wishes: Wishes, *, yes: boo
     """Return False if nothing is proposed or pending."""
     memory, pending = proposals.read_memory(agent), agent.link.get_pending()
     state = memory.state
+    _check_nothing_lost(agent, pending)
     proposed = proposals.open_proposals(pending, agent)
     if named is not None:
         proposal = _find_named(agent, named, proposed)
@@ -72,6 +74,15 @@ def sign_what_waits(agent: Agent, named: str | None, wishes: Wishes, *, yes: boo
     else:
         proposals.show_and_sign(agent, proposal, memory, since=wishes.since, yes=yes, as_json=as_json)
     return True
+
+
+def _check_nothing_lost(agent: Agent, pending: Pending) -> None:
+    """What a new log does not take over is gone for good, and it may be a block or a rejection."""
+    origin, stale = agent.state.policy.log.origin, agent.stale
+    if stale and stale.code == "log.behind" and any(e.policy.log.origin != origin for e in pending.proposals):
+        reason = "The coordinator lacks entries that this machine has, and a new log would lose them for good"
+        next_step = "Its operator must first restore the log from your copy:"
+        raise ExplainedError(stale.code, reason, next_step, command=stale.command)
 
 
 def _check(proposal: Proposal, memory: Memory, since: datetime | None) -> None:

@@ -95,3 +95,24 @@ def test_a_home_that_has_joined_moves_to_a_new_log_and_keeps_its_root(team: Team
     team.run("carol", f"join {lines['carol']}")
     team.release("1.1")
     assert team.run("alice", "policy show --trust").out == trust
+
+
+@pytest.mark.timeout(400)
+def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(team: Team) -> None:
+    team.found().run("alice", f"fetch --log {team.machine('next')}/short")
+    team.run("bob", "key block carol --yes")  # no outcome, so the proposal itself does not betray its loss
+    team.stop()
+    place = f"--address {team.address} --listen {team.address}"
+    lines = team.run("next", f"coordinator restore short --new-log {place} --json").json["invitations"]
+    team.serve("next")
+    for line in (f"join {lines['bob']} --yes", "policy sign --yes"):
+        refused = team.run("bob", line, ends=3)
+        assert refused.code == "log.behind"
+        assert "must first restore the log from your copy" in refused.text
+    team.run("bob", refused.err.rpartition("quorumseal ")[2])
+    team.give("next", team.machine("bob") / "log.parcel")
+    team.stop("next")
+    lines = team.run("next", "coordinator restore log.parcel --new-log --json").json["invitations"]
+    team.serve("next")
+    team.run("bob", f"join {lines['bob']} --yes")
+    assert team.run("alice", f"join {lines['alice']} --yes --json").json["adopted"]
