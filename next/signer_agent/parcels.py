@@ -6,10 +6,12 @@ from contextlib import suppress
 from itertools import chain
 
 from quorumseal.cli.refusals import ExplainedError
-from quorumseal.kernel.statements import Statement
+from quorumseal.kernel.entries import EntryType, read_body, read_entry
+from quorumseal.kernel.statements import Request, Statement
+from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.notes import attachments_of
+from quorumseal.rules.notes import attachments_of, request_notes
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.statements import read_statement
 from quorumseal.rules.step import has_arrived
@@ -17,7 +19,9 @@ from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import Value
 from quorumseal.wire.parcels import Cosigned, Item, SignedItem, read_parcel, write_parcel
 from signer_agent.agent import Agent
+from signer_agent.replica.attachments import kept_digests
 from signer_agent.replica.journal import describe_statement
+from signer_agent.replica.replica import Replica
 from signer_agent.replica.troubles import withheld
 
 
@@ -42,6 +46,8 @@ def write_copy(agent: Agent, path: str) -> None:
     for case in state.open.values() if state else ():
         for statement in (case.request, *(each.decision for each in case.ceremony.decisions)):
             agent.attachments(attachments_of(statement))
+    if state is not None and agent.stale is None:
+        agent.attachments(set(_named_texts(agent.replica)) - kept_digests(agent.replica.file))
     if agent.stale is None or agent.stale.code != "coordinator.unreachable":
         with suppress(Refusal):
             found = agent.link.get_pending()
@@ -50,6 +56,19 @@ def write_copy(agent: Agent, path: str) -> None:
                 *(SignedItem(envelope=e, is_enrolment=True) for e in found.enrolments),
             ]
     write_parcel(path, chain(agent.copy() if state else (), pending))
+
+
+def _named_texts(replica: Replica) -> Iterator[str]:
+    """Yield the digests of all findings and texts.  Evidence is large, and no audit's answer rests on it."""
+    for log in replica.logs():
+        for entry in map(read_entry, replica.entries(log, 0, log.size)):
+            if entry.type in (EntryType.STATEMENT, EntryType.NOTE):
+                with suppress(Refusal):  # a note may hold anything
+                    statement = read_statement(read_body(entry, Envelope).payload)
+                    if isinstance(statement, Request):
+                        yield from filter(None, [request_notes(statement).reason])
+                    else:
+                        yield from attachments_of(statement)
 
 
 def deliver_parcel(agent: Agent, path: str) -> list[DeliveredItem]:

@@ -44,6 +44,10 @@ def fetch_attachments(file: ReplicaFile, link: Link, digests: Collection[str]) -
     return found
 
 
+def kept_digests(file: ReplicaFile) -> set[str]:
+    return {digest for (digest,) in file.run("SELECT digest FROM attachments")}
+
+
 def all_attachments(file: ReplicaFile) -> Iterator[Attachment]:
     for (digest,) in file.run("SELECT digest FROM attachments"):
         yield from find_attachments(file, [digest]).values()
