@@ -103,9 +103,7 @@ def _draw(settings: CoordinatorSettings, invitations: Mapping[str, Invitation]) 
         Mark.FACT, f"The coordinator of {settings.organisation} is set up in {as_word(str(folder.path))}"
     )
     if all(map(is_loopback, settings.address.split(","))):
-        screen.say(
-            Mark.WARNING, "Only this machine reaches it. For colleagues elsewhere, init needs --address."
-        )
+        screen.say(Mark.WARNING, "Only this machine reaches it. Colleagues elsewhere need another --address.")
     screen.line()
     screen.line(f"Send each founder their line. {SECRET_WARNING}")
     draw_invitations(screen, invitations.values())

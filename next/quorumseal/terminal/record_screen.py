@@ -182,7 +182,7 @@ def _draw_asked(screen: Screen, request: RequestRecord) -> None:
         what += f" for {duration_text(request.lasts)}"
     files = count_text(len(request.files), "file")
     if not request.action.releases:
-        files = f"with {files} under whatever version" if request.files else ""
+        files = f"and to stop its {files} in any other version, too" if request.files else ""
     screen.line()
     screen.line(f"{who} asks to {what} {files}".rstrip())
     for file in request.files[:MAX_SHOWN_FILES]:

@@ -124,6 +124,9 @@ def next_commands(record: Record, viewer: Viewer) -> list[tuple[str, str]]:
             commands.append((label, f"quorumseal {words} {release}{which}{options}{viewer.options}"))
     if record.verdict.state is State.PUBLISHED and not commands:
         commands.append(("Get its bundle:", f"quorumseal fetch {release}{viewer.options}"))
+    if record.verdict.state in (State.HELD, State.REVOKED):
+        told = "Consumers learn it from the new status file:"
+        commands.insert(0, (told, f"quorumseal fetch --status{viewer.options}"))
     return commands
 
 

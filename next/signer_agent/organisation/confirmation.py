@@ -151,7 +151,8 @@ class Confirmation:
         )
         draw_policy(self._screen, state.root, state.policy, at=now())
         name = self._agent.settings.name
-        if set(keyring_of(state.policy).keys_of(name)) - set(own_keys(self._agent.settings)):
+        elsewhere = set(keyring_of(state.policy).keys_of(name)) - set(own_keys(self._agent.settings))
+        if any(key.id not in state.blocked for key in elsewhere):
             self._screen.say(Mark.WARNING, f"It lists keys for {name} that are not in this home", indent=GAP)
         self._compare(
             state.policy,

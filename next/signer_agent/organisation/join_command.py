@@ -83,7 +83,7 @@ def run(arguments: Namespace) -> int:
 def _read_line(line: str | None) -> Invitation:
     if line in (None, "-"):
         line = ask("Your invitation: ") if can_ask() else sys.stdin.readline(_MAX_LINE_CHARS)
-    return read_invitation(line or "")
+    return read_invitation((line or "").strip().removeprefix("quorumseal join "))  # as it was sent
 
 
 def _has_signed_new_log(agent: Agent, *, yes: bool, as_json: bool) -> bool:

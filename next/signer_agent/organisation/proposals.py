@@ -155,11 +155,11 @@ def report_proposal(
 def _draw_adopted(agent: Agent, screen: Screen, review: Review, *, has_new_root: bool) -> None:
     screen.say(Mark.PROVED, "The new policy holds.")
     if has_new_root:
-        screen.add("Its root is new. Ask consumers to run trust update: until then the old one counts, too.")
+        screen.add("Its root is new. The old one counts for consumers, too, until they have run:")
+        screen.command("", "quorumseal trust update --trust trust.json --status status.json")
+    screen.command("Consumers learn it from the new status file:", agent.home.command("fetch --status"))
     if review.void:
         screen.command("To have the void releases approved afresh:", agent.home.command("start --again"))
-    else:
-        screen.command("To read it:", agent.home.command("policy show"))
 
 
 def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:

@@ -57,7 +57,7 @@ def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str,
     notes = request_notes(request)
     if request.artifacts:
         files = names_text((as_word(each.name) for each in request.artifacts), limit=_MAX_SHOWN_FILES)
-        yield "files", files if request.action.releases else f"{files}, under whatever version"
+        yield "files", files if request.action.releases else f"{files}, also in any other version"
     if notes.evidence:
         yield "evidence", names_text((as_word(each.name) for each in notes.evidence), limit=_MAX_SHOWN_FILES)
     if notes.download is not None:
