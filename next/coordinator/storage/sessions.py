@@ -6,6 +6,7 @@ from typing import Final
 
 from sqlalchemy import Connection, func, select
 
+from coordinator.storage.postgresql import MAX_SILENCE_SECONDS
 from quorumseal.value import Value
 
 WRITER_LOCK: Final = int.from_bytes(b"writer")
@@ -14,16 +15,22 @@ TURN_LOCK: Final = int.from_bytes(b"quorums")
 """Held by each transaction that writes."""
 PROGRAM_NAME: Final = "quorumseal on "
 """A coordinator's name in PostgreSQL; its machine follows."""
-_COORDINATORS: Final = f"""
-    SELECT substr(application_name, {len(PROGRAM_NAME) + 1}), EXISTS (
+_WRITES: Final = f"""EXISTS (
         SELECT FROM pg_locks WHERE pg_locks.pid = pg_stat_activity.pid AND locktype = 'advisory' AND granted
-        AND (classid, objid) = ({WRITER_LOCK >> 32}::oid, {WRITER_LOCK & 0xFFFFFFFF}::oid))
+        AND (classid, objid) = ({WRITER_LOCK >> 32}::oid, {WRITER_LOCK & 0xFFFFFFFF}::oid))"""
+_COORDINATORS: Final = f"""
+    SELECT substr(application_name, {len(PROGRAM_NAME) + 1}), {_WRITES}
     FROM pg_stat_activity WHERE datname = current_database()
     AND starts_with(application_name, '{PROGRAM_NAME}')
     ORDER BY backend_start"""  # noqa: S608 - constants
 _OTHERS: Final = f"""
     SELECT FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()
     AND starts_with(application_name, '{PROGRAM_NAME}')"""
+_END_SILENT_WRITER: Final = f"""
+    SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+    WHERE datname = current_database() AND usename = current_user AND {_WRITES}
+    AND wait_event IN ('ClientRead', 'ClientWrite')
+    AND state_change < clock_timestamp() - interval '{MAX_SILENCE_SECONDS} s'"""  # noqa: S608 - constants
 _LOCK_HOLDER: Final = f"""
     SELECT pid, application_name, xact_start FROM pg_locks JOIN pg_stat_activity USING (pid)
     WHERE datname = current_database() AND granted AND mode <> 'AccessShareLock'
@@ -45,6 +52,14 @@ def read_coordinators(connection: Connection) -> list[RunningCoordinator]:
 def has_other_coordinator(connection: Connection) -> bool:
     """Whether another coordinator is connected whose clock agrees with the database's."""
     return connection.exec_driver_sql(_OTHERS).first() is not None
+
+
+def end_silent_writer(connection: Connection) -> None:
+    """End the session of a writer that froze where PostgreSQL's own timeouts do not run.
+
+    They run only between two statements, and not in or after a pipeline, which inserts several rows.
+    """
+    connection.exec_driver_sql(_END_SILENT_WRITER)
 
 
 class LockHolder(Value, kw_only=False):

@@ -16,7 +16,13 @@ from coordinator.process.threads import Worker
 from coordinator.storage.engines import Engines
 from coordinator.storage.failures import StandbyError
 from coordinator.storage.postgresql import MAX_SILENCE_SECONDS, WRITE_TIMEOUTS, closed_on_refusal
-from coordinator.storage.sessions import PROGRAM_NAME, WRITER_LOCK, has_other_coordinator, read_clock
+from coordinator.storage.sessions import (
+    PROGRAM_NAME,
+    WRITER_LOCK,
+    end_silent_writer,
+    has_other_coordinator,
+    read_clock,
+)
 from coordinator.storage.sqlite import lock_file
 from quorumseal.cli.refusals import ExplainedError
 
@@ -90,6 +96,7 @@ class ServerSession:
                 self._connection = self._connect()
             with self._connection.begin():
                 if not self._has_worse_clock(self._connection):
+                    end_silent_writer(self._connection)
                     locked = self._connection.scalar(select(func.pg_try_advisory_lock(WRITER_LOCK)))
                     self._has_locked = bool(locked)
         return self._has_locked

@@ -6,6 +6,7 @@ import random
 import signal
 import subprocess
 import sys
+import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from datetime import timedelta
@@ -17,7 +18,7 @@ from coordinator.log.head import load_head
 from coordinator.log.rewind_detector import find_rewind
 from coordinator.process.clock import LogClock
 from coordinator.storage.storage import Storage
-from coordinator.writer.writer import Writer
+from coordinator.writer.writer import Batch, Writer
 from tests.stage.desk import Desk, eventually, refuses
 
 pytestmark = pytest.mark.slow
@@ -76,6 +77,26 @@ def test_a_writer_does_not_wait_for_ever_for_a_database_that_is_silent(
         desk.writer.run(lambda batch: [*map(batch.transaction.connection.exec_driver_sql, silence)]).result()
     monkeypatch.setattr("coordinator.storage.writer_session.GIVE_UP_SECONDS", 8)
     eventually(lambda: desk.writer.is_serving)
+
+
+@on_postgresql
+def test_a_standby_ends_a_writer_that_froze_where_no_timeout_of_the_database_runs(
+    desk: Desk, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("coordinator.storage.writer_session.GIVE_UP_SECONDS", 1000)  # frozen, too
+    standby, thawed = desk.start(has_mark=False), threading.Event()
+
+    def freeze(batch: Batch) -> None:
+        batch.transaction.connection.exec_driver_sql("SET LOCAL idle_in_transaction_session_timeout = 0")
+        thawed.wait()
+
+    frozen = desk.writer.run(freeze)
+    try:
+        eventually(lambda: standby.is_serving)
+    finally:
+        thawed.set()
+    with refuses("coordinator.cannot_write"):
+        frozen.result()
 
 
 @on_postgresql
