@@ -37,7 +37,7 @@ def test_founders_join_with_their_own_keys_and_go_on_where_they_were(team: Team)
     assert team.run("bob", f"join {lines['bob']} --key {own} --yes", ends=3).code == "key.taken"
     (team.machine("bob") / "secret").write_text("correct horse\n")
     (team.machine("bob") / "secret").chmod(0o600)
-    (team.machine("bob") / "line").write_text(lines["bob"])
+    (team.machine("bob") / "line").write_text(f"  quorumseal join {lines['bob']}\n")
     with (team.machine("bob") / "line").open() as line:
         bob = team.spawn("bob", "join - --new-key --passphrase-file secret --yes", stdin=line)
     assert bob.stdout is not None
