@@ -108,8 +108,8 @@ def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(
     for line in (f"join {lines['bob']} --yes", "policy sign --yes"):
         refused = team.run("bob", line, ends=3)
         assert refused.code == "log.behind"
-        assert "must first restore the log from your copy" in refused.text
-    team.run("bob", refused.err.rpartition("quorumseal ")[2])
+        assert "must first restore the log from your copy: quorumseal fetch --log log.parcel" in refused.text
+    team.run("bob", "fetch --log log.parcel")
     team.give("next", team.machine("bob") / "log.parcel")
     team.stop("next")
     lines = team.run("next", "coordinator restore log.parcel --new-log --json").json["invitations"]
