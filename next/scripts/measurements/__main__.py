@@ -21,7 +21,7 @@ from quorumseal.kernel.verifier import Bundle
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.sigstore import sigstore_bundle
 from quorumseal.proofs.strict_json.values import instant_text
-from scripts.measurements.costs import measure
+from scripts.measurements.costs import beside, measure
 from scripts.measurements.inputs import BadInput, status_with, with_the_logs_key, without_keys
 from tests.stage.acme import FIRST, FOUNDERS, Acme
 from tests.stage.documents import ARTIFACT, GOOD, HOUR, START
@@ -77,7 +77,7 @@ def _small_file(folder: Path, title: str, approvers: str, turns: int) -> None:
     costs = measure({**_VERIFIERS, "cosign": _COSIGN}, folder, turns)
     print(f"\nA small file, {title}, over cosign with one approval ({costs['cosign']})")
     for name, aim in ("Python", 1.75), ("Go", 0.25):
-        print(f"  {name:7}{_beside(costs[name].seconds / costs['cosign'].seconds, aim)}  ({costs[name]})")
+        print(f"  {name:7}{beside(costs[name].seconds / costs['cosign'].seconds, aim)}  ({costs[name]})")
 
 
 def _loaded_lines(folder: Path) -> None:
@@ -87,7 +87,7 @@ def _loaded_lines(folder: Path) -> None:
     if "quorumseal.kernel.verifier" not in modules:
         raise RuntimeError("python -v no longer names what it imports")
     lines = sum(inspect.getsource(import_module(each)).count("\n") for each in modules)
-    print(f"\nLines of ours that verify loads, in {len(modules)} files\n  Python {_beside(lines, 7500, 0)}")
+    print(f"\nLines of ours that verify loads, in {len(modules)} files\n  Python {beside(lines, 7500, 0)}")
 
 
 def _long_status(folder: Path, turns: int) -> None:
@@ -98,7 +98,7 @@ def _long_status(folder: Path, turns: int) -> None:
     for name, words in _VERIFIERS.items():
         costs = measure({"without": words, "with": (*words, "--status", "long.json")}, folder, turns)
         added = costs["with"].seconds - costs["without"].seconds
-        print(f"  {name:7}{_beside(added, 0.2)}  ({costs['with']})")
+        print(f"  {name:7}{beside(added, 0.2)}  ({costs['with']})")
 
 
 def _bad_inputs(folder: Path, attacker: str, inputs: Iterable[BadInput], turns: int) -> None:
@@ -108,7 +108,7 @@ def _bad_inputs(folder: Path, attacker: str, inputs: Iterable[BadInput], turns: 
         if bad.status is not None:
             (folder / "status.json").write_bytes(bad.status)
         costs = measure(_VERIFIERS, folder, turns, {bad.exit}).values()
-        print(f"  {bad.title:34}", *(_beside(each.seconds, 1) + _beside(each.mib, 256, 0) for each in costs))
+        print(f"  {bad.title:34}", *(beside(each.seconds, 1) + beside(each.mib, 256, 0) for each in costs))
         (folder / "status.json").unlink(missing_ok=True)
 
 
@@ -122,11 +122,7 @@ def _large_file(folder: Path, turns: int) -> None:
     print(f"\nA file of 1 GB over openssl dgst ({costs['openssl']}), and MiB")
     for name in _VERIFIERS:
         ratio = costs[name].seconds / costs["openssl"].seconds
-        print(f"  {name:7}{_beside(ratio, 1.1)}{_beside(costs[name].mib, 40, 0)}  ({costs[name]})")
-
-
-def _beside(figure: float, aim: float, decimals: int = 2) -> str:
-    return f"{figure:6,.{decimals}f}{'!' if figure > aim else ' '}(aim {aim:,})"
+        print(f"  {name:7}{beside(ratio, 1.1)}{beside(costs[name].mib, 40, 0)}  ({costs[name]})")
 
 
 if __name__ == "__main__":

@@ -47,3 +47,8 @@ def _run(words: Sequence[str], folder: Path, exits: Set[int]) -> Cost:
     if int(code) not in exits:
         raise RuntimeError(f"{' '.join(words)} ended with {code}, so its cost means nothing")
     return Cost(float(seconds), int(peak) / _PEAK_UNITS_PER_MIB)
+
+
+def beside(figure: float, aim: float, decimals: int = 2) -> str:
+    """Return a figure with its aim, and a ! if it is beyond."""
+    return f"{figure:6,.{decimals}f}{'!' if figure > aim else ' '}(aim {aim:,})"

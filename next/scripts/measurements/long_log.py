@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A team of three with many releases behind it, written straight into its coordinator's database."""
+
+import os
+import re
+import sys
+from contextlib import ExitStack, closing
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from coordinator.process.clock import LogClock
+from coordinator.server.settings import Folder, read_settings
+from coordinator.storage.storage import Storage
+from coordinator.writer.writer import Batch, Writer
+from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.statements import Approval
+from quorumseal.keys.sources import open_plain_key
+from quorumseal.proofs.log.cosignature import cosign
+from quorumseal.proofs.log.note import sign_checkpoint
+from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
+from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.record.findings import Finding, write_findings
+from quorumseal.record.marks import Mark
+from quorumseal.rules.attachments import SALT_BYTES, Attachment
+from quorumseal.rules.cases import newest_releases
+from quorumseal.rules.notes import DecisionNotes, RequestNotes
+from quorumseal.rules.state import LogState
+from quorumseal.rules.step import Step
+from quorumseal.wire.connection import connect
+from tests.stage.documents import DAY, names, request, subject
+from tests.stage.team import OPERATOR, THREE, Team
+
+_RELEASES_PER_BATCH: Final = 100
+_FINDINGS: Final = write_findings([Finding(code="files", mark=Mark.PROVED, says="The files match")])
+
+
+class LongLog:
+    """Its versions are 1.0, 2.0 and so on.  A folder that has some is continued."""
+
+    def __init__(self, team: Team, releases: int) -> None:
+        self.team = team
+        self.folder = folder = Folder(path=team.machine(OPERATOR) / "quorumseal-coordinator")
+        if not (team.machine("consumer") / "trust.json").exists():
+            team.found().stop()
+        for file in folder.settings_file, *(self.home(name) / "agent.toml" for name in THREE):
+            # The last port may be taken by now.  Nobody reads the bundles, but somebody the metrics.
+            text = re.sub(r"127\.0\.0\.1:\d\d+", team.address, file.read_text())
+            file.write_text(re.sub(r"(?m)^publish_to = .*", 'metrics = "127.0.0.1:0"', text))
+        self._settings = read_settings(folder)
+        self.certificate = self._settings.tls_certificate.read_bytes()
+        self._log_key = self._settings.open_log_key(self._settings.log_key[0])
+        self._keys = {name: open_plain_key(self.home(name) / "signing.key") for name in THREE}
+        self.agent_keys = {name: open_plain_key(self.home(name) / "agent.key") for name in THREE}
+        self._grow(releases)
+
+    def home(self, name: str) -> Path:
+        return self.team.machine(name) / ".quorumseal"
+
+    def ask(self) -> str:
+        """Ask the running coordinator for the next release, which then lacks only carol's approval."""
+        with closing(connect(self.team.address, self.certificate, "acme", self.agent_keys["alice"])) as link:
+            for envelope, attachments in self._sign_next(cut_to_milliseconds(datetime.now(UTC)))[:-1]:
+                link.submit(envelope, attachments)
+        self.team.build(f"{self.releases}.0")
+        return f"widget@{self.releases}.0"
+
+    def _grow(self, releases: int) -> None:
+        with ExitStack() as stack:
+            storage = stack.enter_context(closing(Storage(self._settings.database, "acme")))
+            mark = self._settings.high_water_mark
+            writer = Writer(storage, lambda: [self._log_key], clock=LogClock(), high_water_mark=mark)
+            writer.start()
+            stack.callback(writer.close)
+            writer.clock.record_agreement()
+            self.policy = writer.run(lambda batch: _state_of(batch.step)).result().policy
+            newest = writer.run(lambda batch: newest_releases(batch.transaction, 1)).result()
+            self.releases = int(newest[0][-1].partition(".")[0]) if newest else 0
+            while self.releases < releases:
+                writer.run(partial(self._write, min(_RELEASES_PER_BATCH, releases - self.releases))).result()
+                print(f"{self.releases:,} of {releases:,} releases written", end="\r", file=sys.stderr)
+
+    def _write(self, count: int, batch: Batch) -> None:
+        step, witness = batch.step, self.agent_keys["carol"]
+        for _ in range(count):
+            for envelope, attachments in self._sign_next(step.at):
+                step.submit(envelope)
+                for each in attachments:
+                    batch.transaction.put_attachment(each)
+            checkpoint = _state_of(step).checkpoint
+            line = cosign(checkpoint, witness, "acme/carol", at=step.at)
+            step.cosign(sign_checkpoint(checkpoint, self._log_key) + line.encode())
+        if _state_of(step).open or _state_of(step).witnessing.is_waiting:
+            raise RuntimeError("a release was not approved, or not witnessed")
+
+    def _sign_next(self, at: datetime) -> list[tuple[Envelope, list[Attachment]]]:
+        """Return a request, and the approvals of all three."""
+        self.releases += 1
+        version = f"{self.releases}.0"
+        artifact = subject(f"widget-{version}.tar.gz", f"widget {version}\n".encode())
+        notes = RequestNotes(deadline=at + 3 * DAY).to_json()
+        asked = request("alice", self.policy, at, version=version, artifacts=(artifact,), notes=notes)
+        signed = [(sign_payload(write_payload(asked), self._keys["alice"]), list[Attachment]())]
+        for name, role in THREE.items():
+            findings = Attachment.of(_FINDINGS, salt=os.urandom(SALT_BYTES))
+            said = Approval(
+                signer=name,
+                signed_at=at,
+                request=asked.digest,
+                roles=names(role),
+                checks=frozenset(),
+                notes=DecisionNotes(findings=findings.digest).to_json(),
+            )
+            payload = write_payload(said, asked.approval_subjects)
+            signed.append((sign_payload(payload, self._keys[name]), [findings]))
+        return signed
+
+
+def _state_of(step: Step) -> LogState:
+    if step.state is None:
+        raise RuntimeError("the team has founded nothing")
+    return step.state
