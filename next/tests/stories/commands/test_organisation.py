@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""People come and go, and a laptop is stolen: by commands, files and ``--json`` alone."""
+"""People come and go, the policy is renewed, and a laptop is stolen."""
 
-from datetime import UTC, datetime
+import re
+import tomllib
+from datetime import UTC, datetime, timedelta
 
 import pytest
 
@@ -32,6 +34,25 @@ def test_a_newcomer_takes_a_leavers_place_and_consumers_keep_their_trust_file(te
         assert team.verify(version).exit == 0
     people = team.run("alice", "audit ask people --json").json["rows"]
     assert [each["name"] for each in people if each["until"]] == ["dave"]
+
+
+def test_members_are_told_of_a_policys_near_end_and_renew_it_for_a_year(team: Team) -> None:
+    soon = datetime.now(UTC).date() + timedelta(days=10)
+    rules = team.found().run("alice", "policy show --toml").out
+    (team.machine("alice") / "policy.toml").write_text(
+        re.sub(r"(?m)^expires = .*", f"expires = {soon}", rules)
+    )
+    team.run("alice", "policy edit policy.toml --yes")
+    team.run("bob", "policy sign --yes")
+    assert "quorumseal policy edit --renew" in team.run("carol", "doctor", ends=None).text
+
+    team.run("carol", "policy edit --renew --yes")
+    assert team.run("bob", "policy sign --yes --json").json["adopted"]
+    renewed = tomllib.loads(team.run("alice", "policy show --toml").out)
+    assert renewed["expires"] > soon + timedelta(days=350)
+    team.release("1.0")
+    team.publish("widget@1.0")
+    assert team.verify("1.0").exit == 0
 
 
 def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(team: Team) -> None:
