@@ -15,6 +15,7 @@ from quorumseal.governance.memory import Memory
 from quorumseal.governance.mistakes import unsafe
 from quorumseal.governance.plan import plan_of
 from quorumseal.governance.policy_file import read_plan
+from quorumseal.governance.review import sponsors_of
 from quorumseal.governance.words import expiry_text
 from quorumseal.governance.workability import check_plan
 from quorumseal.kernel.policy import Policy, Root
@@ -80,7 +81,7 @@ def check_sponsored(proposal: Proposal, memory: Memory, *, at: datetime) -> None
     The proposal has only valid signatures.  One on the next root is not enough: anybody could put another
     policy beside it.
     """
-    if proposal.policy_signatures and (proposal.root is None or proposal.root_signatures):
+    if sponsors_of(proposal, memory.state):
         return
     policy, state = proposal.policy, memory.state
     allowed = draft_log_change(

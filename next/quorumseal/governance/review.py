@@ -54,8 +54,16 @@ def review_change(proposal: Proposal, memory: Memory, *, at: datetime) -> Review
         ),
         unknowns=tuple(_to_compare(policy, state.policy)),
         void=void,
-        signed_by=tuple(sorted(_signers(root, proposal.policy_signatures))),
+        signed_by=sponsors_of(proposal, state),
     )
+
+
+def sponsors_of(proposal: Proposal, state: LogState) -> tuple[str, ...]:
+    """Return the members of the present root who signed all of it.  A next root gives any key any name."""
+    names = _signers(proposal.root or state.root, proposal.policy_signatures)
+    if proposal.root is not None:
+        names &= _signers(state.root, proposal.root_signatures)
+    return tuple(sorted(names))
 
 
 def awaited_text(proposal: Proposal, state: LogState) -> str:

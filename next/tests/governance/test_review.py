@@ -2,12 +2,14 @@
 import pytest
 
 from quorumseal.governance.changes import Wishes, draft_change
+from quorumseal.governance.checks import check_sponsored
 from quorumseal.governance.founding import draft_log_change
 from quorumseal.governance.policy_file import read_plan
 from quorumseal.governance.review import Review, awaited_text, review_change
 from quorumseal.governance.words import code_of, fingerprint
 from quorumseal.rules.proposals import Proposal
-from tests.governance.acme import FILE, GovernedOffice, enrolment, with_policy
+from quorumseal.value import replace
+from tests.governance.acme import FILE, GovernedOffice, enrolment, refusal_of, with_policy
 from tests.stage.documents import DAY, names, revoked_keys
 from tests.stage.keys import key
 
@@ -112,3 +114,15 @@ def test_nobody_waits_for_a_blocked_key() -> None:
 
 def test_the_code_is_the_whole_digest() -> None:
     assert code_of("sha256:" + "0123456789abcdef" * 4) == " ".join(["0123 4567 89ab cdef"] * 4)
+
+
+def test_a_key_that_the_proposal_itself_lists_signs_in_nobodys_name() -> None:
+    office = GovernedOffice()
+    forged = office.signed(office.wish(enrolment("bob/false", voucher="bob")), "alice bob/false")
+    assert review(office, forged).signed_by == ("alice",)
+    own = tuple(each for each in forged.policy_signatures if each.keyid == key("bob/false").id)
+    unnamed = replace(forged, policy_signatures=own)
+    assert "No member of the root" in refusal_of(
+        lambda: check_sponsored(unnamed, office.memory, at=office.now)
+    )
+    assert review(office, office.signed(forged, "bob")).signed_by == ("alice", "bob")
