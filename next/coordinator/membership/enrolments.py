@@ -50,7 +50,9 @@ def take_sponsored(transaction: Transaction, roll: Roll, *, at: datetime) -> Non
         if (key := vote.invitation) is not None and key.id not in in_use:
             in_use.add(key.id)
             expires, had = vote.at + INVITATION_LIFETIME, roll.listed.get(vote.owner)
-            invitation = Voucher(name=vote.owner, key=key, expires=expires, sponsor=vote.signer, had=had)
+            invitation = Voucher(
+                name=vote.owner, key=key, expires=expires, sponsor=vote.signer, sponsor_key=vote.key, had=had
+            )
             put(transaction, key.id, invitation)
 
 

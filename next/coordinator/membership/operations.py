@@ -65,7 +65,7 @@ def withdraw(transaction: Transaction, name: str) -> bool:
 def put_drafted(transaction: Transaction, proposal: Proposal, *, at: datetime) -> None:
     """Keep a proposal that nobody has signed yet, in place of the coordinator's earlier one."""
     for name, kept in load_papers(transaction).proposals.items():
-        if kept.account is None:
+        if not kept.accounts:
             remove(transaction, KeptProposal, name)
     put(transaction, proposal.policy.digest, KeptProposal(proposal=proposal, at=cut_to_milliseconds(at)))
 

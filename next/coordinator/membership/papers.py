@@ -49,6 +49,8 @@ class Voucher(Paper):
     is_for_auditor: bool = False
     sponsor: Name | None = None
     """The colleague whose block has brought this invitation."""
+    sponsor_key: Digest | None = None
+    """The id of the key that signed that block."""
     envelope: Envelope | None = None
     had: frozenset[Digest] | None = None
     """The keys that the policy listed for this name when it was sponsored or used; None for a newcomer."""
@@ -71,8 +73,8 @@ class KeptProposal(Paper):
 
     proposal: Proposal
     at: datetime
-    account: str | None = None
-    """Whose room it takes; None if the coordinator has drafted it."""
+    accounts: tuple[str, ...] = ()
+    """Whose room it takes: that of all who have sent it.  Nobody's if the coordinator has drafted it."""
     drafted_from: Digest | None = None
     """Of a founding: it is drafted anew when the policy file or an enrolment changes."""
 

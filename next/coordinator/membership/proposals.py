@@ -21,7 +21,7 @@ from quorumseal.rules.step import Step
 from quorumseal.value import replace
 
 MAX_PROPOSALS_PER_CALLER: Final = 3
-"""One more takes the place of their own oldest, and never of another's."""
+"""One more takes the place of their own oldest, which stays while another who sent it has room."""
 MAX_NEW_PROPOSAL_BYTES: Final = 2 << 20
 PROPOSAL_LIFETIME: Final = timedelta(days=30)
 _log = logging.getLogger(__name__)
@@ -41,21 +41,32 @@ def take_proposal(
             kept.proposal, root_signatures=sent.root_signatures, policy_signatures=sent.policy_signatures
         )
         merged = merge_proposals(kept.proposal, signed, state)
+        if kept.accounts and account not in kept.accounts:
+            _make_room(transaction, roll, account)
+            kept = replace(kept, accounts=(*kept.accounts, account))
         put(transaction, name, replace(kept, proposal=merged))
         return
 
     if state is None:  # only the coordinator drafts a founding
         raise Refusal("proposal.stale")
+    check_follows(sent, state, transaction)  # it bounds what the signatures cost
     sent = _with_valid_signatures(sent, state)
-    check_follows(sent, state, transaction)
     require(at < sent.policy.expires, "proposal.expired", expired=sent.policy.expires)
     size = len(canonical_json(sent.to_json()))
     require(size <= MAX_NEW_PROPOSAL_BYTES, "proposal.too_large", limit=MAX_NEW_PROPOSAL_BYTES)
     require(sent.policy.log.key == state.policy.log.key or _holds_key(keys, sent), "proposal.log_key")
-    own = sorted((each.at, old) for old, each in roll.papers.proposals.items() if each.account == account)
+    _make_room(transaction, roll, account)
+    put(transaction, name, KeptProposal(proposal=sent, at=at, accounts=(account,)))
+
+
+def _make_room(transaction: Transaction, roll: Roll, account: str) -> None:
+    proposals = roll.papers.proposals
+    own = sorted((each.at, name) for name, each in proposals.items() if account in each.accounts)
     for _, oldest in own[::-1][MAX_PROPOSALS_PER_CALLER - 1 :]:
-        remove(transaction, KeptProposal, oldest)
-    put(transaction, name, KeptProposal(proposal=sent, at=at, account=account))
+        if others := tuple(each for each in proposals[oldest].accounts if each != account):
+            put(transaction, oldest, replace(proposals[oldest], accounts=others))
+        else:
+            remove(transaction, KeptProposal, oldest)
 
 
 def complete_proposals(roll: Roll) -> list[Proposal]:
@@ -85,7 +96,7 @@ def tend_proposals(transaction: Transaction, roll: Roll, *, at: datetime) -> Non
     for name, kept in roll.papers.proposals.items():
         try:
             check_follows(kept.proposal, roll.state, transaction)
-            if kept.account is not None:
+            if kept.accounts:
                 require(at < kept.at + PROPOSAL_LIFETIME, "proposal.stale")
                 _with_valid_signatures(kept.proposal, roll.state)
         except Refusal:

@@ -94,7 +94,10 @@ class Roll:
         """Whether it is withdrawn, or a policy has settled it, or it rests on a key that counts no more."""
         if voucher.is_over or voucher.is_withdrawn:
             return True
-        if voucher.sponsor is not None and self.listed.get(voucher.sponsor, frozenset()) <= self.blocked:
+        if (
+            voucher.sponsor is not None
+            and voucher.sponsor_key not in self.listed.get(voucher.sponsor, frozenset()) - self.blocked
+        ):
             return True
         if voucher.sponsor is None and voucher.enrolment is None:
             return False

@@ -10,7 +10,7 @@ from quorumseal.kernel.entries import Outcome, heads_of
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.quorum import count_seats, fill_seats
 from quorumseal.kernel.roots import SignedPolicy
-from quorumseal.kernel.signers import MAX_SIGNERS, Key, Signer, load_key
+from quorumseal.kernel.signers import Key, Signer, load_key
 from quorumseal.proofs.signatures.dsse import MAX_SIGNATURES, Envelope, Signature, sign_payload
 from quorumseal.proofs.signatures.encodings import Base64
 from quorumseal.proofs.signatures.keys import PrivateKey
@@ -28,6 +28,8 @@ from quorumseal.value import Value, replace
 
 MAX_POLICY_BYTES: Final = 1 << 20
 """With its root.  Every bundle holds both."""
+MAX_ROOT_MEMBERS: Final = MAX_SIGNATURES
+"""Each may cost the writer, and every colleague, a verification of the whole policy and a seating."""
 
 
 class Enrolment(Predicate):
@@ -66,13 +68,13 @@ class Proposal(JsonObject):
 
     root_payload: Base64 | None = None
     policy_payload: Base64
-    root_signatures: Annotated[tuple[Signature, ...], Between(0, MAX_SIGNERS)] = ()
-    policy_signatures: Annotated[tuple[Signature, ...], Between(0, MAX_SIGNERS)] = ()
+    root_signatures: Annotated[tuple[Signature, ...], Between(0, MAX_ROOT_MEMBERS)] = ()
+    policy_signatures: Annotated[tuple[Signature, ...], Between(0, MAX_ROOT_MEMBERS)] = ()
     inherited: tuple[Outcome, ...] = ()
     """Only one that starts a new log has any."""
 
     def check(self) -> None:
-        # Or one message could cost a thousand verifications with one key.
+        # Or one message could cost many verifications with one key.
         for signatures in (self.root_signatures, self.policy_signatures):
             require(are_distinct(each.keyid for each in signatures), "format.malformed")
 
@@ -91,6 +93,7 @@ def check_follows(proposal: Proposal, state: LogState | None, history: History) 
     size = len(proposal.policy_payload) + len(proposal.root_payload or b"")
     require(size <= MAX_POLICY_BYTES, "proposal.too_large", limit=MAX_POLICY_BYTES)
     policy, root = proposal.policy, _root_of(proposal, state)
+    require(len(root.signers) <= MAX_ROOT_MEMBERS, "proposal.members")
     if proposal.root is not None:
         require(root.previous == (state.root.digest if state else None), "proposal.stale")
         require(state is None or root.organisation == state.root.organisation, "proposal.organisation")
@@ -105,7 +108,7 @@ def check_follows(proposal: Proposal, state: LogState | None, history: History) 
     )
     require(are_distinct(key.id for key in (*agents, *signing, policy.log.key)), "proposal.agents")
     require(not {key.id for key in agents} & {key.id for key in policy.revoked_keys}, "proposal.agents")
-    require(count_seats(root.quorum) <= MAX_SIGNATURES and _can_sign(root, frozenset()), "proposal.root")
+    require(_can_sign(root, frozenset()), "proposal.root")
     witnesses = sum(load_note_key(each.key) is not None for each in policy.log.witnesses)
     require(
         load_note_key(policy.log.key) is not None and witnesses >= policy.log.threshold, "proposal.witnesses"
@@ -172,10 +175,8 @@ class _Ballot(Value):
 
     def envelope(self, signatures: Iterable[Signature]) -> Envelope:
         signed = self.valid(signatures)
-        seated = self.seat(signed)
-        kept = [signed[name] for name in sorted(signed, key=lambda name: name not in seated)][:MAX_SIGNATURES]
-        require(len(seated) == count_seats(self.root.quorum), "root.quorum")
-        return Envelope(payload=self.payload, signatures=_in_order(kept))
+        require(len(self.seat(signed)) == count_seats(self.root.quorum), "root.quorum")
+        return Envelope(payload=self.payload, signatures=_in_order(signed.values()))
 
 
 def _ballots(proposal: Proposal, state: LogState | None) -> tuple[_Ballot | None, _Ballot]:

@@ -94,6 +94,10 @@ def test_all_keys_of_an_enrolment_sign_it(keys: str, by: str, expected: str) -> 
             },
             "policy.invalid",
         ),
+        (
+            {"root": replace(ROOT, signers=(*ROOT.signers, *(signer(f"x{n}", "root") for n in range(62))))},
+            "proposal.members",
+        ),
         ({"log": witnessed_log(threshold=4)}, "proposal.witnesses"),
         ({"log": witnessed_log(by="log/p256")}, "proposal.witnesses"),
         (agent("alice"), "proposal.agents"),

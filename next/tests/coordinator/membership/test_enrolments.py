@@ -169,3 +169,18 @@ def test_a_running_coordinator_notices_a_withdrawal_and_tells_a_waiting_call_no_
         wait_until(lambda: not may_call(served, "erin"))
         served.ask()
         assert refusal_of(page.result).code == "caller.unknown"
+
+
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_what_a_stolen_key_has_sponsored_ends_with_that_key(served: Served, is_replaced: bool) -> None:
+    served.block("carol", "alice dan", invitation=key("thief/invitation"))
+    served.link("rita").enroll(enrolment_of("carol/false", secret("thief/invitation")))
+    assert may_call(served, "carol/false")
+    if is_replaced:
+        signers = tuple(
+            signer("dan/2", "security") if each.name == "dan" else each for each in POLICY.signers
+        )
+        served.link("rita").put_proposal(served.propose(signers=signers))
+    else:
+        served.block("dan", "alice bob", keys=frozenset({key("dan").id, key("dan/witness").id}))
+    assert (enrolled(served), may_call(served, "carol/false")) == ([], False)

@@ -127,3 +127,21 @@ def test_the_coordinators_draft_needs_no_signature_and_replaces_its_last(served:
     for name in "alice", "bob":
         link.put_proposal(sign_proposal(draft, secret(name), served.state))
     assert served.state.policy.log.key == key("log/2")
+
+
+def test_who_sends_a_proposal_first_cannot_displace_it_with_a_colleagues_signature(served: Served) -> None:
+    alice, state = served.link("alice"), served.state
+    root = replace(ROOT, previous=state.root.digest, signers=ROOT.signers[1:])
+    foreseen = proposal_of(served.propose("").policy, root, "alice", state)
+    alice.put_proposal(foreseen)
+    served.link("bob").put_proposal(sign_proposal(foreseen, secret("bob"), state))
+    for days in range(1, 2 + MAX_PROPOSALS_PER_CALLER):
+        alice.put_proposal(served.propose("alice", expires=now() + days * DAY))
+    assert len(kept(alice)) == MAX_PROPOSALS_PER_CALLER + 1
+    served.link("carol").put_proposal(sign_proposal(foreseen, secret("carol"), state))
+    assert served.state.policy.digest == foreseen.policy.digest
+
+
+def test_no_signature_of_a_proposal_is_verified_before_its_size(served: Served) -> None:
+    large = served.propose("", notes={"long": "x" * (1 << 20)})
+    assert refusal_of(served.link("rita").put_proposal, large).code == "proposal.too_large"
