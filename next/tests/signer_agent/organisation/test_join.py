@@ -108,7 +108,7 @@ def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(
     for line in (f"join {lines['bob']} --yes", "policy sign --yes"):
         refused = team.run("bob", line, ends=3)
         assert refused.code == "log.behind"
-        assert "must first restore the log from your copy: quorumseal fetch --log log.parcel" in refused.text
+        assert refused.text.endswith("from your copy: [log.behind] quorumseal fetch --log log.parcel")
     team.run("bob", "fetch --log log.parcel")
     team.give("next", team.machine("bob") / "log.parcel")
     team.stop("next")
