@@ -12,6 +12,8 @@ from quorumseal.rules.cases import Case, Declared, Ending
 from quorumseal.rules.notes import Extension, Report, decision_notes, request_notes
 from quorumseal.value import Value
 
+REPORTED: Final = "reported on the break-glass"
+
 
 class Event(Value):
     """A line of the timeline; ``wrote`` is foreign text."""
@@ -74,8 +76,6 @@ def _event_of_declaration(declared: Declared, attached: Attached) -> Event:
         case Extension():
             return Event(at=at, who=said.signer, what="extended the deadline", until=said.deadline)
         case Report():
-            return Event(
-                at=at, who=said.signer, what="reported on the break-glass", wrote=attached.text(said.text)
-            )
+            return Event(at=at, who=said.signer, what=REPORTED, wrote=attached.text(said.text))
         case _:
             return Event(at=at, who=said.signer, what="sent a reminder")

@@ -10,6 +10,7 @@ from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, arrange_findin
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record, State
 from quorumseal.record.requests import RequestRecord, RoleRecord, SeatedApproval
+from quorumseal.record.timeline import REPORTED
 from quorumseal.terminal.findings_screen import draw_findings as draw_findings
 from quorumseal.terminal.findings_screen import draw_shared_findings
 from quorumseal.terminal.foreign_text import as_word
@@ -59,6 +60,8 @@ def draw_review(
     _draw_concern(screen, [*firsthand, *(each.finding for each in theirs)], asked)
     _draw_exceptions(screen, asked)
     _draw_asked(screen, asked)
+    if asked.ratifies:
+        _draw_reports(screen, record)
     # What others wrote comes first, so that no flood of it hides what this machine knows.
     draw_shared_findings(screen, theirs, viewer.name)
     if own:
@@ -189,6 +192,15 @@ def _draw_asked(screen: Screen, request: RequestRecord) -> None:
         screen.quote(file.name, max_lines=2)
     if len(request.files) > MAX_SHOWN_FILES:
         screen.add(f"and {len(request.files) - MAX_SHOWN_FILES:,} more: --json lists all")
+
+
+def _draw_reports(screen: Screen, record: Record) -> None:
+    """Whoever ratifies reads what happened: the newest report of each who wrote one."""
+    reports = {each.who: each.wrote for each in record.timeline if each.what == REPORTED and each.wrote}
+    for who, wrote in reports.items():
+        screen.line()
+        screen.line(f"{who} {REPORTED}")
+        screen.quote(wrote)
 
 
 def _draw_disagreements(screen: Screen, asked: RequestRecord, own: Sequence[Finding], viewer: Viewer) -> None:
