@@ -10,8 +10,8 @@ from quorumseal.rules.state import head_at
 from quorumseal.value import replace
 from tests.kernel.answers import OK
 from tests.rules.attempts import asks, verdict
-from tests.stage.documents import DAY, MINUTE, revoked_keys, signer, subject
-from tests.stage.office import POLICY, TERMS, Office, witnessed_log
+from tests.stage.documents import DAY, MINUTE, approval, revoked_keys, signer, subject
+from tests.stage.office import POLICY, ROLES, TERMS, Office, witnessed_log
 from tests.stage.table import for_each_row
 
 CODES = {
@@ -140,3 +140,14 @@ def test_a_commit_awaits_a_witness_until_its_request_expires() -> None:
         for at in (office.now, case.request.expires)
     ]
     assert found == [Condition.AWAITS_WITNESS, Condition.UNWITNESSED]
+
+
+def test_no_release_gets_before_a_theft_by_the_dates_of_its_entries() -> None:
+    office = Office()
+    office.release("1")
+    head, theft = office.state.ledger.head, office.now + DAY
+    thiefs = office.approve(office.ask(version="2"), "dan")
+    office.force("statement", approval("alice", thiefs, theft + MINUTE, ROLES).to_json(), thiefs)
+    office.force("commit", None, thiefs)
+    office.release("3")  # held back since before the theft: its head would cover the thief's
+    assert head_at(theft, office.state, office.store) == head
