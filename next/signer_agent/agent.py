@@ -31,7 +31,7 @@ from quorumseal.wire.parcels import Item
 from signer_agent.home.home import Home
 from signer_agent.parcel_link import ParcelLink
 from signer_agent.replica import troubles
-from signer_agent.replica.attachments import all_attachments, fetch_attachments, find_attachments
+from signer_agent.replica.attachments import Patience, all_attachments, find_attachments
 from signer_agent.replica.database import ReplicaFile
 from signer_agent.replica.intake import Affiliation, read_log
 from signer_agent.replica.journal import Journal, KeptStatement
@@ -53,7 +53,7 @@ class Agent:
         """What it sends goes into the file of ``--out``, and does not arrive while it runs."""
         self.stale: ExplainedError | None = None
         """Why ``sync_if_possible`` could not read what is new."""
-        self._link = link
+        self._link, self._patience = link, Patience()
         self._opened: dict[str, PrivateKey] = {}
         self._warned: set[str] = set()
 
@@ -107,7 +107,7 @@ class Agent:
         """Read what is new, send again what has not arrived, and cosign if that helps."""
         _ = self.trust
         self._read(wait_seconds)
-        self.stale = None
+        self.stale, self._patience = None, Patience()
         if isinstance(self._link, ParcelLink) and self._link.out is None:
             return self.state
         if self.journal.send_again(self.state, self.link, at=datetime.now(UTC)) and not self.is_air_gapped:
@@ -179,7 +179,7 @@ class Agent:
         """Return those that the replica has, or can get."""
         found = find_attachments(self.replica.file, digests)
         if (missing := set(digests) - set(found)) and self.stale is None:
-            found |= fetch_attachments(self.replica.file, self.link, missing)
+            found |= self._patience.fetch(self.replica.file, self.link, missing)
         return found
 
     def record(self, product: str, version: str) -> Record:

@@ -69,7 +69,7 @@ def run(arguments: Namespace) -> int:
             if not confirmation.run(_PATIENCE_SECONDS if waits else 0):
                 _report_waiting(agent, confirmation, screen, as_json=arguments.json)
                 return Exit.WAITING if waits else Exit.DONE
-        elif invitation is not None and _has_signed_new_log(agent, yes=arguments.yes, as_json=arguments.json):
+        elif invitation is not None and _has_signed_new_log(agent, arguments):
             return Exit.DONE
         state = agent.sync()
         if arguments.code is not None:
@@ -86,14 +86,17 @@ def _read_line(line: str | None) -> Invitation:
     return read_invitation((line or "").strip().removeprefix("quorumseal join "))  # as it was sent
 
 
-def _has_signed_new_log(agent: Agent, *, yes: bool, as_json: bool) -> bool:
+def _has_signed_new_log(agent: Agent, arguments: Namespace) -> bool:
     """A line for a home that has joined comes from a new log, which waits for the root."""
     state = agent.sync_if_possible()
     proposed = open_proposals(agent.link.get_pending(), agent)
     new_logs = [each for each in proposed if each.policy.log.origin != state.policy.log.origin]
     if not new_logs or all(each.name != agent.settings.name for each in state.root.signers):
         return False
-    return sign_what_waits(agent, new_logs[0].policy.digest, Wishes(), yes=yes, as_json=as_json)
+    policy = new_logs[0].policy
+    if arguments.code is not None:
+        check_code(arguments.code, [policy])
+    return sign_what_waits(agent, policy.digest, Wishes(), yes=arguments.yes, as_json=arguments.json)
 
 
 def _is_listed(agent: Agent, state: LogState) -> bool:

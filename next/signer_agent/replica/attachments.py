@@ -10,11 +10,13 @@ from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, Attachment
 from quorumseal.wire.link import Link
 from signer_agent.replica.database import ReplicaFile
+from signer_agent.replica.spool import MIN_BYTES_PER_SECOND
 
 MAX_FETCHED_BYTES: Final = 4 * MAX_ATTACHED_BYTES
 """For one question of a command, whatever a member and the coordinator have attached together."""
 MAX_FETCH_SECONDS: Final = 30.0
 _DIGESTS_AT_ONCE: Final = 50
+_USUAL_CALL_SECONDS: Final = 0.5
 
 
 def find_attachments(file: ReplicaFile, digests: Collection[str]) -> dict[str, Attachment]:
@@ -46,6 +48,23 @@ def fetch_attachments(file: ReplicaFile, link: Link, digests: Collection[str]) -
 
 def kept_digests(file: ReplicaFile) -> set[str]:
     return {digest for (digest,) in file.run("SELECT digest FROM attachments")}
+
+
+class Patience:
+    """A command asks many questions, so the delays of their answers add up."""
+
+    def __init__(self) -> None:
+        self._seconds_left = MAX_FETCH_SECONDS
+
+    def fetch(self, file: ReplicaFile, link: Link, digests: Collection[str]) -> dict[str, Attachment]:
+        """Like ``fetch_attachments``, until the coordinator has been too slow for too long."""
+        if self._seconds_left <= 0:
+            return {}
+        began = time.monotonic()
+        found = fetch_attachments(file, link, digests)
+        usual = _USUAL_CALL_SECONDS + sum(len(each.data) for each in found.values()) / MIN_BYTES_PER_SECOND
+        self._seconds_left -= max(0, time.monotonic() - began - usual)
+        return found
 
 
 def all_attachments(file: ReplicaFile) -> Iterator[Attachment]:

@@ -1,14 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """``list``, ``show``, ``wait`` and ``fetch`` believe the replica, and no coordinator against it."""
 
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
+from quorumseal.rules.notes import RequestNotes
 from quorumseal.value import replace
+from quorumseal.wire.invitations import Invitation
 from signer_agent.replica.replica import Replica
 from tests.stage.agents import branch_of
-from tests.stage.documents import ARTIFACT, GOOD
+from tests.stage.documents import ARTIFACT, DAY, GOOD
+from tests.stage.office import ROOT, witnessed_log
 from tests.stage.people import People
 
 
@@ -117,3 +121,30 @@ def test_nothing_is_written_that_the_replica_contradicts(people: People, lie: st
     people.link.change_published = lambda honest: replace(honest, **changes[lie])
     people.run("rita", "fetch widget@1.0", ends=ends)
     assert [each.name for each in people.folder.iterdir()] == [ARTIFACT]
+
+
+def test_slow_attachments_delay_a_list_once_and_not_for_each_release(
+    people: People, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    office, calls = people.office, people.link.calls
+    for version in "123456":
+        notes = RequestNotes(deadline=office.now + DAY, reason="sha256:" + 64 * version)
+        office.approve(office.ask(version=version, notes=notes.to_json()))
+    clock = SimpleNamespace(monotonic=lambda: 10 * calls.count("attachments"))
+    monkeypatch.setattr("signer_agent.replica.attachments.time", clock)
+    assert (len(listed(people, "bob")), calls.count("attachments")) == (6, 4)
+
+
+def test_a_root_that_no_member_has_signed_is_not_listed_as_proposed(people: People) -> None:
+    people.link.proposals = [people.office.propose("", ROOT)]
+    assert people.run("bob", "policy show --json").json["proposals"] == []
+    people.link.proposals = [people.office.propose("alice", ROOT)]
+    assert len(people.run("bob", "policy show --json").json["proposals"]) == 1
+
+
+def test_join_with_a_code_signs_no_new_log_that_has_another(people: People) -> None:
+    people.link.proposals = [people.office.propose("", log=witnessed_log(origin="log.acme.example/2"))]
+    people.run("bob", "list")
+    line = Invitation(name="bob", organisation="acme", address="127.0.0.1:1", code=bytes(16))
+    assert people.run("bob", f"join {line} --code 0000 --yes", ends=3).code == "join.code"
+    assert len(people.link.proposals) == 1
