@@ -35,7 +35,7 @@ _ENDED: Final = {
 _VOID: Final[Mapping[Condition | None, str]] = {
     Condition.REVOKED_KEY: "counts no more: it needs a key that was revoked",
     Condition.UNLISTED: "counts no more: the new log did not take it over",
-    Condition.UNWITNESSED: "was never published: no witness saw it in time",
+    Condition.UNWITNESSED: "is approved, but the log shows no witness in time",
 }
 
 
