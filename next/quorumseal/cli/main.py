@@ -43,8 +43,8 @@ def main(words: Sequence[str]) -> int:
         return Exit.INTERRUPTED
     except BrokenPipeError:  # the reader, such as ``head``, has left: half an answer is no success
         return Exit.USAGE
-    except OSError as error:  # commands explain their own files, so this is standard output
-        Screen(sys.stderr).say(Mark.ALARM, f"The answer cannot be written: {error.strerror}.")
+    except OSError as error:  # commands explain their own files, so this is mostly standard output
+        Screen(sys.stderr).say(Mark.ALARM, f"The command could not finish: {error.strerror}.")
         return Exit.USAGE
     return code
 

@@ -81,7 +81,7 @@ def test_a_reader_who_leaves_ends_it_quietly_and_never_with_success(tmp_path: Pa
 def test_a_full_disk_is_a_sentence(tmp_path: Path) -> None:
     with Path("/dev/full").open("wb") as out, start(Downloads(tmp_path), out) as process:
         said = process.communicate()[1].decode()
-    assert (said, process.returncode) == ("✗ The answer cannot be written: No space left on device.\n", 2)
+    assert (said, process.returncode) == ("✗ The command could not finish: No space left on device.\n", 2)
 
 
 def test_an_output_without_our_signs_spells_them_out(tmp_path: Path) -> None:
