@@ -135,7 +135,7 @@ class _Drill:
         self, name: str, words: Sequence[str], *, stdout: int | None = None, at_terminal: bool = False
     ) -> subprocess.Popen[bytes]:
         folder = str(self._machines / name)
-        with self._output(name).open("wb") as output:
+        with self._output(name).open("wb") as output, _interrupts_deferred():
             process = subprocess.Popen(  # noqa: S603 - our own program
                 [sys.executable, "-P", "-m", "quorumseal", *words],
                 env={**os.environ, "QUORUMSEAL_HOME": folder, "QUORUMSEAL_FOLDER": folder},
@@ -143,7 +143,7 @@ class _Drill:
                 stdout=sys.stderr if at_terminal else stdout or output,
                 stderr=None if at_terminal else output,
             )
-        self._processes.callback(_end, process)
+            self._processes.callback(_end, process)
         return process
 
     def _finish(self, name: str, process: subprocess.Popen[bytes], *, seconds: float | None = None) -> None:
@@ -175,6 +175,21 @@ def _interrupt(*_: object) -> NoReturn:
     for closed in (signal.SIGHUP, signal.SIGTERM):
         signal.signal(closed, signal.SIG_IGN)
     raise KeyboardInterrupt
+
+
+@contextmanager
+def _interrupts_deferred() -> Iterator[None]:
+    """An interrupt while a process starts would leave one that nobody knows of."""
+    came: list[int] = []
+    interrupts = signal.SIGHUP, signal.SIGINT, signal.SIGTERM
+    handlers = {each: signal.signal(each, lambda number, _: came.append(number)) for each in interrupts}
+    try:
+        yield
+    finally:
+        for each, handler in handlers.items():
+            signal.signal(each, handler)
+        if came:
+            signal.raise_signal(came[0])
 
 
 @contextmanager

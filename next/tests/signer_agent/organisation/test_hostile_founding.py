@@ -118,4 +118,4 @@ def test_a_newcomer_compares_the_policy_in_force_and_pins_the_first_root(alice: 
 
 def test_a_home_serves_one_name(alice: Founder) -> None:
     assert alice.join([], LINE.replace("alice", "bob"), "--yes") == 2
-    assert "is the home of alice of acme" in alice.screen
+    assert "is the home of alice of acme" in " ".join(alice.screen.split())  # wherever the path wraps it
