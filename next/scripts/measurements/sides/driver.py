@@ -19,8 +19,8 @@ import grpc
 SIGNERS: Final = tuple(f"engineer-{number:04}" for number in range(16))
 """All must approve.  The last one approves alone, after the others."""
 WITNESS, REQUESTER = SIGNERS[0], "rita"
-AT_ONCE: Final = 16
-"""Calls in flight on each signer's connection."""
+AT_ONCE: Final = 4
+"""Calls in flight on each signer's connection.  Near the eight that both servers allow, gRPC refuses some."""
 OPTIONS: Final = (("grpc.use_local_subchannel_pool", 1), ("grpc.enable_retries", 0))
 _REST_SECONDS: Final = 0.1
 _PATIENCE_SECONDS: Final = 60
