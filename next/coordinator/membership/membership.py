@@ -2,6 +2,7 @@
 """Membership in a running coordinator: it knows the callers from memory, and follows the papers."""
 
 import threading
+import time
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
@@ -22,6 +23,7 @@ from quorumseal.refusal import Refusal, require
 from quorumseal.rules.proposals import Proposal, open_enrolment
 from quorumseal.value import Value
 
+_MAX_HEAD_DELAY_SECONDS: Final = 2.0
 _POLL_SECONDS: Final = 0.4
 """Shorter than a stranger's wait, so that a new invitation works at once."""
 
@@ -69,7 +71,18 @@ class Membership:
         """Read the papers again, if any has changed."""
         with self._refreshing, self._writer.storage.reading() as transaction:
             if find_version(transaction) != self._papers.version:
-                self._papers = load_papers(transaction)
+                papers = load_papers(transaction)
+                self._wait_for_head(transaction.size)
+                self._papers = papers
+
+    def _wait_for_head(self, size: int) -> None:
+        """A policy ends enrolments as it is stored.  By the head before, their agents are strangers."""
+        until = time.monotonic() + _MAX_HEAD_DELAY_SECONDS
+        while self._writer.is_serving and time.monotonic() < until:
+            head = self._writer.head
+            if size <= (0 if head is None else head.state.size):
+                return
+            time.sleep(0.005)
 
     def enrol(self, envelope: Envelope, batch: Batch) -> None:
         enrolment = open_enrolment(envelope)
