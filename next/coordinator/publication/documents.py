@@ -26,7 +26,6 @@ _PLAUSIBLE_SILENCE: Final = (timedelta(days=1), timedelta(days=30))
 
 
 def write_bundle(case: Case, transaction: Transaction) -> bytes:
-    """This is where an attester adds its notes."""
     return write_file(make_bundle(case, transaction, partial(prove, transaction)))
 
 
