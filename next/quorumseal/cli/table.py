@@ -15,6 +15,8 @@ class Command(Value, kw_only=False):
     """The field of its JSON that is false after a refusal."""
 
 
+_REQUESTS: Final = "signer_agent.requests"
+_DECISIONS: Final = "signer_agent.decisions"
 _RELEASES: Final = "signer_agent.releases"
 _ORGANISATION: Final = "signer_agent.organisation"
 _OPERATOR: Final = "coordinator.operator"
@@ -31,19 +33,19 @@ COMMANDS: Final = {
         "quorumseal.consumer.trust_command", "move a trust file on to the newest root and policy", "trusted"
     ),
 
-    "start": Command(f"{_RELEASES}.start_command", "ask for the approval of a release"),
-    "extend": Command(f"{_RELEASES}.extend_command", "give a request more time"),
-    "cancel": Command(f"{_RELEASES}.cancel_command", "take your request back"),
-    "remind": Command(f"{_RELEASES}.remind_command", "remind those who have not decided"),
-    "revoke": Command(f"{_RELEASES}.revoke_command", "ask to take a release back for good"),
-    "break-glass": Command(f"{_RELEASES}.break_glass_command", "release with fewer people, for a while"),
-    "hold": Command(f"{_RELEASES}.hold_command", "stop a release with fewer people, for a while"),
-    "report": Command(f"{_RELEASES}.report_command", "say what happened in a break-glass"),
+    "start": Command(f"{_REQUESTS}.start_command", "ask for the approval of a release"),
+    "extend": Command(f"{_REQUESTS}.extend_command", "give a request more time"),
+    "cancel": Command(f"{_REQUESTS}.cancel_command", "take your request back"),
+    "remind": Command(f"{_REQUESTS}.remind_command", "remind those who have not decided"),
+    "revoke": Command(f"{_REQUESTS}.revoke_command", "ask to take a release back for good"),
+    "break-glass": Command(f"{_REQUESTS}.break_glass_command", "release with fewer people, for a while"),
+    "hold": Command(f"{_REQUESTS}.hold_command", "stop a release with fewer people, for a while"),
+    "report": Command(f"{_REQUESTS}.report_command", "say what happened in a break-glass"),
 
-    "list": Command(f"{_RELEASES}.list_command", "list releases; those that wait for you come first"),
-    "review": Command(f"{_RELEASES}.review_command", "look at what you are asked to approve"),
-    "approve": Command(f"{_RELEASES}.approve_command", "review a request, and sign your approval"),
-    "reject": Command(f"{_RELEASES}.reject_command", "sign your no, or veto a break-glass"),
+    "list": Command(f"{_DECISIONS}.list_command", "list releases; those that wait for you come first"),
+    "review": Command(f"{_DECISIONS}.review_command", "look at what you are asked to approve"),
+    "approve": Command(f"{_DECISIONS}.approve_command", "review a request, and sign your approval"),
+    "reject": Command(f"{_DECISIONS}.reject_command", "sign your no, or veto a break-glass"),
     "show": Command(f"{_RELEASES}.show_command", "show how a release stands, and who is missing"),
     "wait": Command(f"{_RELEASES}.wait_command", "wait until a release is decided"),
     "fetch": Command(f"{_RELEASES}.fetch_command", "get a release's bundle, or a copy of the log"),

@@ -15,10 +15,10 @@ from quorumseal.rules.turns import whose_turn
 from quorumseal.terminal.foreign_text import as_word, visible
 from quorumseal.terminal.screen import Screen, no_progress
 from signer_agent.agent import Agent
-from signer_agent.releases.approval import Consent, check_may_approve, draft_approval, sign_approval
-from signer_agent.releases.files import Files, check_approvable
-from signer_agent.releases.review import private_folder, read_evidence, review_request
 from signer_agent.replica.troubles import explain
+from signer_agent.review.approval import Consent, check_may_approve, draft_approval, sign_approval
+from signer_agent.review.files import Files, check_approvable
+from signer_agent.review.review import private_folder, read_evidence, review_request
 
 MIN_PAUSE_SECONDS: Final = 15.0
 MAX_PAUSE_SECONDS: Final = 900.0

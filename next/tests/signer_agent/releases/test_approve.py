@@ -178,7 +178,7 @@ def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
         "print(json.dumps({'findings': [found], 'checks': ['scan']}))"
     )
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
-    monkeypatch.setattr("signer_agent.releases.review.INSPECTORS", ("scanner",))
+    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("scanner",))
     people.office.ask(artifacts=(subject(), subject("other", b"other")))
     assert people.refused("alice", f"{APPROVE} --yes --despite files-missing").code == "review.checks"
     people.build(b"other", "other")

@@ -4,7 +4,7 @@
 import pytest
 
 from quorumseal.rules.notes import Evidence, RequestNotes
-from signer_agent.releases.findings import find_odd_names, find_odd_version
+from signer_agent.review.findings import find_odd_names, find_odd_version
 from signer_agent.signing.statements import attach
 from tests.stage.documents import ARTIFACT, DAY, HOUR, rule, subject
 from tests.stage.office import ASKERS, POLICY, QUORUM

@@ -12,7 +12,7 @@ from quorumseal.rules.cases import Ending
 from quorumseal.rules.notes import Reminder, Report
 from quorumseal.rules.statements import read_statement
 from quorumseal.rules.terms import Terms
-from signer_agent.releases.deadlines import plan_times
+from signer_agent.requests.deadlines import plan_times
 from tests.stage.documents import ARTIFACT, DAY, GOOD, rule, subject
 from tests.stage.office import ASKERS, QUORUM
 from tests.stage.people import People

@@ -15,14 +15,14 @@ from quorumseal.rules.cases import Case, cases_of
 from quorumseal.rules.file_names import check_names
 from quorumseal.rules.notes import request_notes
 from quorumseal.terminal.screen import progress_meter
-from signer_agent.releases.approval import Consent, read_name
 from signer_agent.releases.desk import Desk, open_desk
-from signer_agent.releases.drafts import Wish
-from signer_agent.releases.evidence import gather_evidence, name_files
-from signer_agent.releases.files import Files, Sources, gather_files
 from signer_agent.releases.release_argument import Release, add_release_argument, parse_release
-from signer_agent.releases.request import add_request_options, ask_for
-from signer_agent.releases.review import private_folder
+from signer_agent.requests.drafts import Wish
+from signer_agent.requests.request import add_request_options, ask_for
+from signer_agent.review.approval import Consent, read_name
+from signer_agent.review.evidence import gather_evidence, name_files
+from signer_agent.review.files import Files, Sources, gather_files
+from signer_agent.review.review import private_folder
 
 ABOUT: Final = """\
 Ask for the approval of a release. Where the policy counts the requester, the
@@ -63,7 +63,7 @@ def run(arguments: Namespace) -> int:
     if any(single) or arguments.supersede or arguments.person:
         reason = "--again asks for each release as it was"
         raise ExplainedError("usage.arguments", reason, "Leave out the release, and the options about one.")
-    from signer_agent.releases.reapproval import start_again
+    from signer_agent.requests.reapproval import start_again
 
     with open_desk(arguments) as desk, private_folder() as folder:
         return start_again(

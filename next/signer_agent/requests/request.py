@@ -8,7 +8,13 @@ from quorumseal.cli.dialogue import confirm
 from quorumseal.kernel.statements import Request
 from quorumseal.value import replace
 from signer_agent.agent import Agent, add_agent_options
-from signer_agent.releases.approval import (
+from signer_agent.releases.desk import Desk
+from signer_agent.releases.release_argument import subject_words
+from signer_agent.replica.troubles import withheld
+from signer_agent.requests.deadlines import add_deadline_option
+from signer_agent.requests.drafts import Draft, Wish, draft_request, find_same_request
+from signer_agent.requests.request_screen import draw_request
+from signer_agent.review.approval import (
     Consent,
     add_consent_options,
     approval_words,
@@ -20,14 +26,8 @@ from signer_agent.releases.approval import (
     sign_approval,
     state_checks,
 )
-from signer_agent.releases.deadlines import add_deadline_option
-from signer_agent.releases.desk import Desk
-from signer_agent.releases.drafts import Draft, Wish, draft_request, find_same_request
-from signer_agent.releases.files import Files, check_approvable
-from signer_agent.releases.release_argument import subject_words
-from signer_agent.releases.request_screen import draw_request
-from signer_agent.releases.review import review_request
-from signer_agent.replica.troubles import withheld
+from signer_agent.review.files import Files, check_approvable
+from signer_agent.review.review import review_request
 from signer_agent.signing.statements import check_draft, now, sign_draft, with_digest
 
 _ASKED_FOR: Final = frozenset({"waiver", "lift"})

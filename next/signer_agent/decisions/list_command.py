@@ -15,9 +15,9 @@ from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.words import count_text
 from quorumseal.value import plain
 from signer_agent.agent import add_agent_options
-from signer_agent.releases.approval import read_name
 from signer_agent.releases.desk import Desk, open_desk
 from signer_agent.releases.release_argument import Release, request_option
+from signer_agent.review.approval import read_name
 
 ABOUT: Final = """\
 List releases: those that wait for you, those that wait for others, and then

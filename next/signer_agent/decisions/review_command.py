@@ -13,8 +13,6 @@ from quorumseal.terminal.words import count_text
 from quorumseal.value import plain
 from signer_agent.agent import add_agent_options
 from signer_agent.releases.desk import open_desk
-from signer_agent.releases.evidence import save_evidence
-from signer_agent.releases.files import FILES_MISSING, OTHER_BYTES, Sources, add_file_options
 from signer_agent.releases.last_seen import remember_shown
 from signer_agent.releases.release_argument import (
     Release,
@@ -22,7 +20,9 @@ from signer_agent.releases.release_argument import (
     add_request_option,
     request_option,
 )
-from signer_agent.releases.review import Review, private_folder, read_evidence, review_case
+from signer_agent.review.evidence import save_evidence
+from signer_agent.review.files import FILES_MISSING, OTHER_BYTES, Sources, add_file_options
+from signer_agent.review.review import Review, private_folder, read_evidence, review_case
 
 ABOUT: Final = """\
 Show what approve would show, and sign nothing.

@@ -8,7 +8,16 @@ from quorumseal.cli.refusals import ExplainedError
 from quorumseal.terminal.record_screen import draw_review
 from quorumseal.value import plain
 from signer_agent.agent import add_agent_options
-from signer_agent.releases.approval import (
+from signer_agent.releases.desk import Desk, open_desk
+from signer_agent.releases.last_seen import check_is_last_shown, forget_shown, remember_shown
+from signer_agent.releases.release_argument import (
+    Release,
+    add_request_option,
+    parse_release,
+    request_option,
+    subject_words,
+)
+from signer_agent.review.approval import (
     Consent,
     add_consent_options,
     approval_words,
@@ -20,17 +29,8 @@ from signer_agent.releases.approval import (
     sign_approval,
     state_checks,
 )
-from signer_agent.releases.desk import Desk, open_desk
-from signer_agent.releases.files import Sources, add_file_options, check_approvable
-from signer_agent.releases.last_seen import check_is_last_shown, forget_shown, remember_shown
-from signer_agent.releases.release_argument import (
-    Release,
-    add_request_option,
-    parse_release,
-    request_option,
-    subject_words,
-)
-from signer_agent.releases.review import private_folder, review_case
+from signer_agent.review.files import Sources, add_file_options, check_approvable
+from signer_agent.review.review import private_folder, review_case
 
 ABOUT: Final = """\
 Hash your own copies of a release's files, show what is asked, and sign your
@@ -59,7 +59,7 @@ def run(arguments: Namespace) -> int:
     with open_desk(arguments) as desk, private_folder() as folder:
         if release is not None:
             return _approve(desk, release, arguments.request, sources, consent, folder)
-        from signer_agent.releases.reapproval import approve_again
+        from signer_agent.requests.reapproval import approve_again
 
         return approve_again(desk, sources, consent, folder)
 

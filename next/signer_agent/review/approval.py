@@ -22,9 +22,9 @@ from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value, replace
 from signer_agent.agent import Agent
 from signer_agent.releases.desk import Desk
-from signer_agent.releases.files import FILES_MISSING
-from signer_agent.releases.review import Review
 from signer_agent.replica.troubles import explain
+from signer_agent.review.files import FILES_MISSING
+from signer_agent.review.review import Review
 from signer_agent.signing.statements import attach, check_draft, now, sign_and_send, sign_draft
 from signer_agent.signing.texts import attach_text, read_text
 

@@ -21,9 +21,9 @@ from quorumseal.rules.state import revocations_of
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.value import Value
 from signer_agent.agent import Agent
-from signer_agent.releases.files import Files, Sources, find_in_files, gather_files, usual_folders
-from signer_agent.releases.findings import Background, find_colleagues_warnings, find_in_log
 from signer_agent.releases.past import find_sharing, last_releases
+from signer_agent.review.files import Files, Sources, find_in_files, gather_files, usual_folders
+from signer_agent.review.findings import Background, find_colleagues_warnings, find_in_log
 from signer_agent.signing.statements import now
 
 
@@ -112,7 +112,7 @@ def _inspect(
     last: Sequence[Request],
     folder: str,
 ) -> tuple[Sequence[Finding], frozenset[str]]:
-    from signer_agent.releases.inspection import inspect_files
+    from signer_agent.review.inspection import inspect_files
 
     before = next((each for each in last if each.version != request.version), None)
     places = usual_folders(agent.settings)

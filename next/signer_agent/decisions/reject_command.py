@@ -7,8 +7,8 @@ from typing import Final
 from quorumseal.cli.dialogue import add_yes_option
 from signer_agent.agent import add_agent_options
 from signer_agent.releases.desk import open_desk
-from signer_agent.releases.rejection import reject
 from signer_agent.releases.release_argument import add_release_argument, add_request_option
+from signer_agent.review.rejection import reject
 from signer_agent.signing.texts import read_text
 
 ABOUT: Final = """\

@@ -25,7 +25,13 @@ from quorumseal.terminal.screen import count_meter, print_json
 from quorumseal.terminal.times import day_text
 from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value, plain, replace
-from signer_agent.releases.approval import (
+from signer_agent.releases.desk import Desk
+from signer_agent.releases.past import find_all_void, find_void
+from signer_agent.releases.release_argument import Release, request_option
+from signer_agent.replica.troubles import explain, is_passing
+from signer_agent.requests.drafts import Draft, Wish, draft_request
+from signer_agent.requests.request import counts_as_requester, send_request
+from signer_agent.review.approval import (
     Consent,
     approval_words,
     approved_roles,
@@ -35,14 +41,8 @@ from signer_agent.releases.approval import (
     sign_approval,
     state_checks,
 )
-from signer_agent.releases.desk import Desk
-from signer_agent.releases.drafts import Draft, Wish, draft_request
-from signer_agent.releases.files import Sources, check_approvable, gather_files
-from signer_agent.releases.past import find_all_void, find_void
-from signer_agent.releases.release_argument import Release, request_option
-from signer_agent.releases.request import counts_as_requester, send_request
-from signer_agent.releases.review import Review, review_case, review_request
-from signer_agent.replica.troubles import explain, is_passing
+from signer_agent.review.files import Sources, check_approvable, gather_files
+from signer_agent.review.review import Review, review_case, review_request
 from signer_agent.signing.statements import check_draft, now
 
 

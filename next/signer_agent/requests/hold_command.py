@@ -5,8 +5,8 @@ from argparse import Namespace
 from typing import Final
 
 from quorumseal.kernel.policy import Action
-from signer_agent.releases.revoke_command import add_arguments as add_arguments
-from signer_agent.releases.revoke_command import request_stop
+from signer_agent.requests.revoke_command import add_arguments as add_arguments
+from signer_agent.requests.revoke_command import request_stop
 
 ABOUT: Final = """\
 Ask to stop a release with fewer people, for a limited time. Files that good

@@ -9,9 +9,9 @@ from quorumseal.record.marks import Mark
 from quorumseal.rules.notes import Extension
 from quorumseal.terminal.times import time_text
 from signer_agent.agent import add_agent_options
-from signer_agent.releases.deadlines import add_deadline_option, end_of
 from signer_agent.releases.desk import open_desk
 from signer_agent.releases.release_argument import add_release_argument, add_request_option, subject_words
+from signer_agent.requests.deadlines import add_deadline_option, end_of
 from signer_agent.signing.statements import check_draft, now, sign_and_send
 
 ABOUT: Final = """\

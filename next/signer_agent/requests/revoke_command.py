@@ -8,14 +8,14 @@ from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.policy import Action
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.words import count_text, names_text
-from signer_agent.releases.approval import Consent
 from signer_agent.releases.desk import Desk, open_desk
-from signer_agent.releases.drafts import Wish
-from signer_agent.releases.files import Files
 from signer_agent.releases.past import find_sharing, released_as
 from signer_agent.releases.release_argument import Release, add_release_argument
-from signer_agent.releases.request import add_request_options, ask_for
-from signer_agent.releases.review import private_folder
+from signer_agent.requests.drafts import Wish
+from signer_agent.requests.request import add_request_options, ask_for
+from signer_agent.review.approval import Consent
+from signer_agent.review.files import Files
+from signer_agent.review.review import private_folder
 
 ABOUT: Final = """\
 Ask to take a release back for good: its version, and its files under whatever

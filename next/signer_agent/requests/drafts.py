@@ -16,8 +16,8 @@ from quorumseal.rules.standing import applying_to
 from quorumseal.rules.state import revocations_of
 from quorumseal.value import Value, field, replace
 from signer_agent.agent import Agent
-from signer_agent.releases.deadlines import end_of, plan_times
 from signer_agent.releases.release_argument import Release
+from signer_agent.requests.deadlines import end_of, plan_times
 from signer_agent.signing.statements import attach, with_digest
 from signer_agent.signing.texts import attach_text
 
