@@ -11,15 +11,15 @@ from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.words import count_text
-from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.key_answers import list_signed
+from quorumseal_addons.audit.answers.key_answers import list_signed
+from quorumseal_addons.audit.answers.questions import QUESTIONS, SAMPLE, SIGNED
+from quorumseal_addons.audit.answers.release_answers import draw_sample
+from quorumseal_addons.audit.answers.rows import AuditRow, write_csv
+from quorumseal_addons.audit.answers.summary import find_gaps, reach_json
+from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.pack import add_size_option
-from quorumseal_addons.audit.questions import QUESTIONS, SAMPLE, SIGNED
-from quorumseal_addons.audit.release_answers import draw_sample
-from quorumseal_addons.audit.rows import AuditRow, write_csv
 from quorumseal_addons.audit.screens import draw_reach, draw_rows
 from quorumseal_addons.audit.source import Source, add_source_options, open_audit
-from quorumseal_addons.audit.summary import find_gaps, reach_json
 
 _TOPICS: Final = {name: topic for name, (topic, _) in QUESTIONS.items()} | {
     "signed": SIGNED,

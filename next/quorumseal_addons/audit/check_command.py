@@ -10,8 +10,9 @@ from quorumseal.cli.refusals import Exit
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.comparison import judge_forks
+from quorumseal_addons.audit.answers.summary import find_gaps, summarise, summary_json
+from quorumseal_addons.audit.examination.audit import Audit
+from quorumseal_addons.audit.examination.comparison import judge_forks
 from quorumseal_addons.audit.pack import find_defects, read_manifest
 from quorumseal_addons.audit.screens import draw_defects, draw_limits, draw_reach, draw_summary
 from quorumseal_addons.audit.source import (
@@ -21,7 +22,6 @@ from quorumseal_addons.audit.source import (
     compare_with,
     open_audit,
 )
-from quorumseal_addons.audit.summary import find_gaps, summarise, summary_json
 
 ABOUT: Final = """\
 Was any rule bent?  Replays the whole log, with every signature, and lists what

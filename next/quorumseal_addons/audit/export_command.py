@@ -15,10 +15,11 @@ from quorumseal.seams.host import open_host
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.words import count_text
-from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.comparison import judge_forks
+from quorumseal_addons.audit.answers.summary import Summary, summary_json
+from quorumseal_addons.audit.examination.audit import Audit
+from quorumseal_addons.audit.examination.comparison import judge_forks
+from quorumseal_addons.audit.examination.period import Period
 from quorumseal_addons.audit.pack import FORKS, Draw, add_size_option, write_pack
-from quorumseal_addons.audit.period import Period
 from quorumseal_addons.audit.screens import draw_reach, verdict_of
 from quorumseal_addons.audit.source import (
     Source,
@@ -28,7 +29,6 @@ from quorumseal_addons.audit.source import (
     open_audit,
 )
 from quorumseal_addons.audit.stream import follow_log, write_entries
-from quorumseal_addons.audit.summary import Summary, summary_json
 
 ABOUT: Final = """\
 Writes an audit pack into a new folder: the whole log and, for the period, what

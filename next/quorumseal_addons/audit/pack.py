@@ -25,13 +25,13 @@ from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import count_meter
 from quorumseal.value import plain
 from quorumseal.wire.parcels import Item, read_parcel, write_parcel
-from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.period import Period
-from quorumseal_addons.audit.questions import QUESTIONS, SAMPLE
-from quorumseal_addons.audit.release_answers import draw_sample, releases_in
-from quorumseal_addons.audit.rows import write_csv
-from quorumseal_addons.audit.scratch import Content
-from quorumseal_addons.audit.summary import Summary, summarise, summary_json
+from quorumseal_addons.audit.answers.questions import QUESTIONS, SAMPLE
+from quorumseal_addons.audit.answers.release_answers import draw_sample, releases_in
+from quorumseal_addons.audit.answers.rows import write_csv
+from quorumseal_addons.audit.answers.summary import Summary, summarise, summary_json
+from quorumseal_addons.audit.examination.audit import Audit
+from quorumseal_addons.audit.examination.period import Period
+from quorumseal_addons.audit.examination.scratch import Content
 
 MANIFEST: Final = "manifest.json"
 CHECKSUMS: Final = "SHA256SUMS"

@@ -10,11 +10,11 @@ from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import day_text, distance_text, time_text
 from quorumseal.terminal.words import count_text
-from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.questions import QUESTIONS
-from quorumseal_addons.audit.rows import AuditRow
+from quorumseal_addons.audit.answers.questions import QUESTIONS
+from quorumseal_addons.audit.answers.rows import AuditRow
+from quorumseal_addons.audit.answers.summary import LIMITS, Summary, find_gaps
+from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.source import Source
-from quorumseal_addons.audit.summary import LIMITS, Summary, find_gaps
 
 MAX_ROWS_PER_QUESTION: Final = 10
 

@@ -15,13 +15,13 @@ from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import Value, instant_text
 from quorumseal.wire.link import LogPage
 from quorumseal.wire.parcels import ForkProof, Item, is_parcel, read_parcel
-from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.comparison import compare_copy, compare_document, judge_forks
-from quorumseal_addons.audit.conduct import Breach
+from quorumseal_addons.audit.examination.audit import Audit
+from quorumseal_addons.audit.examination.comparison import compare_copy, compare_document, judge_forks
+from quorumseal_addons.audit.examination.conduct import Breach
+from quorumseal_addons.audit.examination.period import Period, add_period_options
+from quorumseal_addons.audit.examination.replay import Replay
+from quorumseal_addons.audit.examination.scratch import open_scratch
 from quorumseal_addons.audit.pack import read_manifest, read_pack
-from quorumseal_addons.audit.period import Period, add_period_options
-from quorumseal_addons.audit.replay import Replay
-from quorumseal_addons.audit.scratch import open_scratch
 
 
 class Source(Value):

@@ -20,7 +20,7 @@ from quorumseal.rules.statements import read_statement
 from quorumseal.seams.host import AgentHost
 from quorumseal.terminal.screen import Screen
 from quorumseal.value import plain
-from quorumseal_addons.audit.words import find_request, request_of, statement_noun
+from quorumseal_addons.audit.examination.words import find_request, request_of, statement_noun
 
 _WAIT_SECONDS: Final = 30
 _SECONDS_BETWEEN_TRIES: Final = 2

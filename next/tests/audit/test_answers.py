@@ -10,7 +10,7 @@ from quorumseal.governance.words import fingerprint
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.rules.notes import Report
 from quorumseal.value import replace
-from quorumseal_addons.audit.questions import QUESTIONS
+from quorumseal_addons.audit.answers.questions import QUESTIONS
 from tests.audit.desk import AuditedOffice, ask, check, explained, hand_over, run
 from tests.audit.years import eventful
 from tests.stage.documents import DAY, revoked_keys, signer

@@ -5,10 +5,10 @@ from collections.abc import Callable, Iterator
 from typing import Final
 
 from quorumseal.value import Value
-from quorumseal_addons.audit import exception_answers as exceptions
-from quorumseal_addons.audit import key_answers, organisation_answers, release_answers
-from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.rows import AuditRow
+from quorumseal_addons.audit.answers import exception_answers as exceptions
+from quorumseal_addons.audit.answers import key_answers, organisation_answers, release_answers
+from quorumseal_addons.audit.answers.rows import AuditRow
+from quorumseal_addons.audit.examination.audit import Audit
 
 
 class Topic(Value, kw_only=False):

@@ -5,7 +5,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 
 from quorumseal.proofs.log.merkle import HASH_SIZE, Frontier, frontier_nodes, leaf_hash, prove_inclusion
-from quorumseal_addons.audit.replay import Replay, SignedLog
+from quorumseal_addons.audit.examination.replay import Replay, SignedLog
 
 
 class Tree:

@@ -23,9 +23,9 @@ from quorumseal.terminal.screen import endless_meter
 from quorumseal.value import Value
 from quorumseal.wire.link import LogPage
 from quorumseal.wire.parcels import ForkProof, Item
-from quorumseal_addons.audit.conduct import Conduct
-from quorumseal_addons.audit.scratch import Content, Mention, Scratch
-from quorumseal_addons.audit.words import request_of
+from quorumseal_addons.audit.examination.conduct import Conduct
+from quorumseal_addons.audit.examination.scratch import Content, Mention, Scratch
+from quorumseal_addons.audit.examination.words import request_of
 
 MAX_FORK_PROOFS: Final = 8
 """Of one copy.  One is enough to convict, and each may be large."""

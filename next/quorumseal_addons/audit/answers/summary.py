@@ -7,10 +7,10 @@ from typing import Final
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.times import time_text
 from quorumseal.value import Plain, Value, plain
-from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.questions import QUESTIONS
-from quorumseal_addons.audit.release_answers import releases_in
-from quorumseal_addons.audit.rows import AuditRow
+from quorumseal_addons.audit.answers.questions import QUESTIONS
+from quorumseal_addons.audit.answers.release_answers import releases_in
+from quorumseal_addons.audit.answers.rows import AuditRow
+from quorumseal_addons.audit.examination.audit import Audit
 
 LIMITS: Final = (
     "what the coordinator refused or dropped, such as a rejection: ask the signers",

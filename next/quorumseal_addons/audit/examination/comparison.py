@@ -25,10 +25,10 @@ from quorumseal.rules.witnessing import load_note_key
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.words import names_text
 from quorumseal.wire.parcels import MAX_FORK_LEAVES, ForkProof, check_fork_proof
-from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.conduct import Breach
-from quorumseal_addons.audit.replay import SignedLog
-from quorumseal_addons.audit.words import request_text
+from quorumseal_addons.audit.examination.audit import Audit
+from quorumseal_addons.audit.examination.conduct import Breach
+from quorumseal_addons.audit.examination.replay import SignedLog
+from quorumseal_addons.audit.examination.words import request_text
 
 
 def judge_forks(audit: Audit, proofs: Iterable[ForkProof], name: str) -> None:

@@ -16,11 +16,11 @@ from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.terms import terms_of
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.words import count_text, names_text
-from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.replay import Sign
-from quorumseal_addons.audit.rows import AuditRow, Cell
-from quorumseal_addons.audit.scratch import Content, Mention
-from quorumseal_addons.audit.words import find_request, request_text
+from quorumseal_addons.audit.answers.rows import AuditRow, Cell
+from quorumseal_addons.audit.examination.audit import Audit
+from quorumseal_addons.audit.examination.replay import Sign
+from quorumseal_addons.audit.examination.scratch import Content, Mention
+from quorumseal_addons.audit.examination.words import find_request, request_text
 
 
 def list_breaches(audit: Audit) -> Iterator[AuditRow]:

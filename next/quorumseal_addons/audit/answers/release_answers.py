@@ -14,10 +14,10 @@ from quorumseal.rules.notes import decision_notes
 from quorumseal.terminal.verdict_line import Viewer, verdict_words
 from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value, replace
-from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.replay import Sign
-from quorumseal_addons.audit.rows import AuditRow
-from quorumseal_addons.audit.words import find_request, request_text
+from quorumseal_addons.audit.answers.rows import AuditRow
+from quorumseal_addons.audit.examination.audit import Audit
+from quorumseal_addons.audit.examination.replay import Sign
+from quorumseal_addons.audit.examination.words import find_request, request_text
 
 
 class DatedRelease(Value):

@@ -18,11 +18,11 @@ from quorumseal.rules.policies import LoggedPolicy
 from quorumseal.rules.terms import terms_of
 from quorumseal.rules.witnessing import open_sighting
 from quorumseal.wire.parcels import ForkProof
-from quorumseal_addons.audit.conduct import Breach
-from quorumseal_addons.audit.period import Period
-from quorumseal_addons.audit.replay import Replay
-from quorumseal_addons.audit.scratch import Content
-from quorumseal_addons.audit.trees import Trees
+from quorumseal_addons.audit.examination.conduct import Breach
+from quorumseal_addons.audit.examination.period import Period
+from quorumseal_addons.audit.examination.replay import Replay
+from quorumseal_addons.audit.examination.scratch import Content
+from quorumseal_addons.audit.examination.trees import Trees
 
 Fetcher: TypeAlias = Callable[[Collection[str]], Mapping[str, Attachment]]
 _TEXTS_AT_ONCE: Final = 200

@@ -22,10 +22,10 @@ from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.times import day_text
 from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value, replace
-from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.replay import signed_by
-from quorumseal_addons.audit.rows import AuditRow
-from quorumseal_addons.audit.words import request_of, request_text, statement_noun
+from quorumseal_addons.audit.answers.rows import AuditRow
+from quorumseal_addons.audit.examination.audit import Audit
+from quorumseal_addons.audit.examination.replay import signed_by
+from quorumseal_addons.audit.examination.words import request_of, request_text, statement_noun
 
 
 class Loss(Value):

@@ -15,10 +15,10 @@ from quorumseal.rules.policies import LoggedPolicy, all_logs
 from quorumseal.terminal.times import day_text
 from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value
-from quorumseal_addons.audit.audit import Audit
-from quorumseal_addons.audit.replay import signed_by
-from quorumseal_addons.audit.rows import AuditRow
-from quorumseal_addons.audit.words import find_request, request_text
+from quorumseal_addons.audit.answers.rows import AuditRow
+from quorumseal_addons.audit.examination.audit import Audit
+from quorumseal_addons.audit.examination.replay import signed_by
+from quorumseal_addons.audit.examination.words import find_request, request_text
 
 
 class Post(Value):

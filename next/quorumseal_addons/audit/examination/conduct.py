@@ -27,7 +27,7 @@ from quorumseal.rules.statements import read_statement
 from quorumseal.rules.step import MAX_STATUS_AGE, may_overtake
 from quorumseal.terminal.times import time_text
 from quorumseal.value import Value
-from quorumseal_addons.audit.words import reason_text, release_in, request_text, statement_noun
+from quorumseal_addons.audit.examination.words import reason_text, release_in, request_text, statement_noun
 
 MAX_BREACHES_PER_DAY: Final = 100
 """Of one kind.  A flood of one kind then fills no memory, and hides no other."""
