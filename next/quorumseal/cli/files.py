@@ -3,8 +3,8 @@
 
 import os
 import stat
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, suppress
 from io import FileIO
 from typing import BinaryIO, Final
 
@@ -20,8 +20,11 @@ _BINARY: Final[int] = getattr(os, "O_BINARY", 0)
 
 def read_bytes(path: str, max_bytes: int) -> bytes:
     with open_plain_file(path) as file:
-        # One byte more shows a file that is longer than it says.  A buffer of ``max_bytes`` would be slow.
-        data = file.read(min(os.fstat(file.fileno()).st_size, max_bytes) + 1)
+        size = min(os.fstat(file.fileno()).st_size, max_bytes)  # a buffer of ``max_bytes`` would be slow
+        data = file.read(size + 1)
+        # Some file systems understate a size, and a part of a passphrase must not pass for the whole.
+        while size < len(data) <= max_bytes and (more := file.read(max_bytes + 1 - len(data))):
+            data += more
     if len(data) > max_bytes:
         raise FormatError(f"it has more than {max_bytes:,} bytes")
     return data
@@ -60,32 +63,28 @@ def replace_file(path: str, data: bytes) -> None:
 
     A link is itself replaced: somebody else may have put it there.
     """
-    draft = f"{path}.{os.urandom(8).hex()}.draft"
-    try:
-        with _writing(path):
-            with open(draft, "xb") as file:
-                if os.path.exists(path) and not os.path.islink(path):
-                    _copy_access(os.lstat(path), draft)
-                file.write(data)
-                file.flush()
-                os.fsync(file.fileno())
-            os.replace(draft, path)
-    finally:
-        with suppress(OSError):
-            os.remove(draft)
+    with _drafting(path, os.replace, mode=0o666) as file:
+        if os.path.exists(path) and not os.path.islink(path):
+            _copy_access(os.lstat(path), file.name)
+        file.write(data)
+
+
+def creating_file(path: str, *, replace: bool) -> AbstractContextManager[BinaryIO]:
+    """Write a file that only its owner can read."""
+    return _drafting(path, os.replace if replace else os.link, mode=0o600)
 
 
 @contextmanager
-def creating_file(path: str, *, replace: bool) -> Iterator[BinaryIO]:
-    """Write a file that only its owner can read.  It appears whole or not at all, and outlasts a crash."""
+def _drafting(path: str, put: Callable[[str, str], None], *, mode: int) -> Iterator[BinaryIO]:
+    """Yield a file that appears whole or not at all, and outlasts a crash."""
     draft = f"{path}.{os.urandom(8).hex()}.draft"
     try:
         with _writing(path):
-            with open(draft, "xb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
+            with open(draft, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as file:
                 yield file
                 file.flush()
                 os.fsync(file.fileno())
-            (os.replace if replace else os.link)(draft, path)
+            put(draft, path)
         with suppress(OSError):  # not every file system can
             folder = os.open(os.path.dirname(path) or ".", os.O_RDONLY)
             try:
