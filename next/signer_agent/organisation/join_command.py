@@ -22,9 +22,9 @@ from signer_agent.home.home import Home
 from signer_agent.organisation.confirmation import Confirmation, check_code
 from signer_agent.organisation.enrolment import enrol, has_enrolled, own_keys, prepare_home
 from signer_agent.organisation.own_keys import KeyChoice, add_key_options
-from signer_agent.organisation.proposals import open_proposals
 from signer_agent.organisation.screens import CARRY, explaining, open_screen
 from signer_agent.organisation.sign_command import sign_what_waits
+from signer_agent.signing.pending import open_proposals
 
 ABOUT: Final = """\
 Join an organisation by the line that its operator gave you.

@@ -14,15 +14,12 @@ from quorumseal.governance.review import Review, awaited_text, review_change
 from quorumseal.governance.words import all_of, root_text
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.sources import unlock_key
-from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
 from quorumseal.rules.proposals import (
     Enrolment,
     Proposal,
     awaited_signers,
-    check_follows,
-    merge_proposals,
     open_enrolment,
     sign_proposal,
 )
@@ -60,27 +57,6 @@ def add_key_change_options(parser: ArgumentParser) -> None:
 def read_memory(agent: Agent) -> Memory:
     """The log may be behind or gone: then a proposal is how a new one starts."""
     return recall(agent.sync_if_possible(), agent.history)
-
-
-def open_proposals(pending: Pending, agent: Agent) -> list[Proposal]:
-    """Return those that could be the next policy, with their valid signatures alone."""
-    state, found = agent.state, {}
-    for each in pending.proposals:
-        if _has_made_up_root(each, state):
-            continue
-        with suppress(Refusal):
-            check_follows(each, state, agent.history)
-            found[each.policy.digest] = merge_proposals(None, each, state)
-    return list(found.values())
-
-
-def _has_made_up_root(proposal: Proposal, state: LogState) -> bool:
-    """Nobody may sign one that no member has signed, and seating its signers could take hours."""
-    payload = proposal.root_payload
-    return payload is not None and not any(
-        state.root.signers_of(Envelope(payload=payload, signatures=(each,)))
-        for each in proposal.root_signatures
-    )
 
 
 def open_enrolments(pending: Pending, state: LogState) -> list[Enrolment]:

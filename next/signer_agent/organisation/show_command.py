@@ -22,8 +22,9 @@ from quorumseal.rules.state import LogState
 from quorumseal.terminal.screen import print_json
 from quorumseal.wire.link import Pending
 from signer_agent.agent import Agent, add_agent_options, open_agent
-from signer_agent.organisation.proposals import name_of, open_enrolments, open_proposals
+from signer_agent.organisation.proposals import name_of, open_enrolments
 from signer_agent.organisation.screens import draw_code, draw_policy, open_screen
+from signer_agent.signing.pending import open_proposals
 from signer_agent.signing.statements import now
 
 ABOUT = "Show the policy in force in words, with its code, and what is proposed."

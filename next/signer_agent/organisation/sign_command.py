@@ -22,6 +22,7 @@ from quorumseal.wire.link import Pending
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organisation import proposals
 from signer_agent.organisation.screens import explaining, open_screen
+from signer_agent.signing.pending import open_proposals
 from signer_agent.signing.statements import now
 
 ABOUT = """\
@@ -51,7 +52,7 @@ def sign_what_waits(agent: Agent, named: str | None, wishes: Wishes, *, yes: boo
     memory, pending = proposals.read_memory(agent), agent.link.get_pending()
     state = memory.state
     _check_nothing_lost(agent, pending)
-    proposed = proposals.open_proposals(pending, agent)
+    proposed = open_proposals(pending, agent)
     if named is not None:
         proposal = _find_named(agent, named, proposed)
         _check(proposal, memory, wishes.since)

@@ -16,6 +16,7 @@ from quorumseal.rules.state import case_of
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.verdict_line import Viewer, next_commands, request_line, verdict_line
 from signer_agent.agent import Agent
+from signer_agent.signing.pending import open_proposals
 
 MAX_TOLD_ENTRIES: Final = 1000
 PROPOSAL_SECONDS: Final = 600.0
@@ -79,10 +80,8 @@ class Watch:
                 self._screen.command(label, command)
 
     def _tell_proposals(self, agent: Agent) -> None:
-        proposals = agent.link.get_pending().proposals
-        awaiting = {
-            e.policy.digest for e in proposals if agent.settings.name in awaited_signers(e, agent.state)
-        }
+        name, proposals = agent.settings.name, open_proposals(agent.link.get_pending(), agent)
+        awaiting = {each.policy.digest for each in proposals if name in awaited_signers(each, agent.state)}
         if awaiting - self._told_proposals:
             self._screen.say(Mark.WAITING, "A proposed policy waits for you.")
             self._screen.command("Read it, and sign:", agent.home.command("policy sign"))

@@ -52,3 +52,9 @@ def test_a_proposal_is_named_to_those_whom_it_awaits(laptops: Laptops) -> None:
     laptops.link.proposals = [laptops.office.propose("alice")]
     told = [name for name in ("alice", "bob", "dan") if "policy sign" in watching(laptops.open(name))[1]()]
     assert told == ["bob"]
+
+
+def test_a_proposal_that_policy_sign_would_not_show_is_named_to_nobody(laptops: Laptops) -> None:
+    office = laptops.office
+    laptops.link.proposals = [office.propose("alice", history=()), office.propose("", office.state.root)]
+    assert "policy sign" not in watching(laptops.open("bob"))[1]()
