@@ -241,13 +241,17 @@ class Agent:
             "key.unlisted", reason, "See who may sign:", command=self.home.command("policy show")
         )
 
+    def find_key_source(self) -> str | None:
+        """Return ``next_key`` once it has taken over, and else ``key``; an auditor has none."""
+        state = (self.replica.state or self._refresh()) if self.settings.next_key else None
+        listed = self._find_listed(state) if state else None
+        return listed[0] if listed else self.settings.key
+
     def open_signing_key(self) -> PrivateKey:
-        """Open that key, once for each process; before the policy lists one, the key of the settings."""
+        """Open the key that signs, once for each process."""
         if isinstance(self._link, ParcelLink):
             self._link.read_out()
-        state = self.replica.state or self._refresh()
-        listed = self._find_listed(state) if state else None
-        source = listed[0] if listed else self.settings.key
+        source = self.find_key_source()
         if source is None:
             reason = f"{self.settings.name} joined to read, and has no key to sign with"
             raise ExplainedError("key.unlisted", reason, "Ask the operator for a signer's invitation.")

@@ -96,7 +96,7 @@ class Confirmation:
             reason = "The coordinator now proposes another founding than the one that you saw"
             next_step = f"Ask its operator why. To read the new one: {agent.home.command('join')}"
             raise ExplainedError("join.changed", reason, next_step)
-        root = check_founding(proposal, settings.organisation, settings.name, own_keys(settings), at=now())
+        root = check_founding(proposal, settings.organisation, settings.name, own_keys(agent), at=now())
         signs = settings.name in awaited_signers(proposal, None)
         if signs or self._code or not self._has_confirmed(root.digest, policy.digest):
             self._confirm_founding(root, policy, signs=signs)
@@ -151,7 +151,7 @@ class Confirmation:
         )
         draw_policy(self._screen, state.root, state.policy, at=now())
         name = self._agent.settings.name
-        elsewhere = set(keyring_of(state.policy).keys_of(name)) - set(own_keys(self._agent.settings))
+        elsewhere = set(keyring_of(state.policy).keys_of(name)) - set(own_keys(self._agent))
         if any(key.id not in state.blocked for key in elsewhere):
             self._screen.say(Mark.WARNING, f"It lists keys for {name} that are not in this home", indent=GAP)
         self._compare(

@@ -86,9 +86,9 @@ def has_enrolled(home: Home) -> bool:
     return os.path.lexists(home.folder / _ENROLLED) or home.read_trust() is not None
 
 
-def own_keys(settings: AgentSettings) -> tuple[Key, ...]:
+def own_keys(agent: Agent) -> tuple[Key, ...]:
     """Return the signing key, if there is one, and then the agent's."""
-    sources = [each for each in (settings.key, str(settings.agent_key)) if each]
+    sources = [each for each in (agent.find_key_source(), str(agent.settings.agent_key)) if each]
     return tuple(Key.of(read_public_key(source)) for source in sources)
 
 

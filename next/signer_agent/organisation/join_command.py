@@ -22,7 +22,7 @@ from signer_agent.home.home import Home
 from signer_agent.organisation.confirmation import Confirmation, check_code
 from signer_agent.organisation.enrolment import enrol, has_enrolled, own_keys, prepare_home
 from signer_agent.organisation.own_keys import KeyChoice, add_key_options
-from signer_agent.organisation.screens import CARRY, explaining, open_screen
+from signer_agent.organisation.screens import CARRY, open_screen
 from signer_agent.organisation.sign_command import sign_what_waits
 from signer_agent.signing.pending import open_proposals
 
@@ -58,7 +58,7 @@ def run(arguments: Namespace) -> int:
             home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=arguments.yes
         )
     is_first_time = home.read_trust() is None
-    with open_agent(arguments) as agent, explaining(home):
+    with open_agent(arguments) as agent:
         if chosen and chosen.made:
             agent.keep_open(chosen.source, chosen.made)
         if invitation is not None and (is_first_time or not _is_listed(agent, agent.state)):
@@ -100,7 +100,7 @@ def _has_signed_new_log(agent: Agent, arguments: Namespace) -> bool:
 
 
 def _is_listed(agent: Agent, state: LogState) -> bool:
-    return own_keys(agent.settings)[-1] == keyring_of(state.policy).agents.get(agent.settings.name)
+    return own_keys(agent)[-1] == keyring_of(state.policy).agents.get(agent.settings.name)
 
 
 def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:
@@ -166,7 +166,7 @@ def _draw_newcomer(agent: Agent, state: LogState, screen: Screen) -> None:
         f"You have joined {state.root.organisation}. Your keys count once the policy lists them.",
     )
     screen.line(f"That takes {root_text(state.root)}. Read these to them:")
-    screen.facts(zip(("your key", "your agent"), map(fingerprint, own_keys(agent.settings)), strict=True))
+    screen.facts(zip(("your key", "your agent"), map(fingerprint, own_keys(agent)), strict=True))
     if name not in keyring.signing:
         first = f"edit --add {name}=ROLE"
     elif not keyring.signing[name] or state.blocked & {key.id for key in keyring.keys_of(name)}:
@@ -178,7 +178,7 @@ def _draw_newcomer(agent: Agent, state: LogState, screen: Screen) -> None:
 
 
 def _own_json(agent: Agent) -> dict[str, object]:
-    *signing, agent_key = map(fingerprint, own_keys(agent.settings))
+    *signing, agent_key = map(fingerprint, own_keys(agent))
     return {
         "organisation": agent.settings.organisation,
         "name": agent.settings.name,

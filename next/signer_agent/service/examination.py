@@ -27,7 +27,11 @@ RENEW_WITHIN: Final = timedelta(days=30)
 def examine(folder: Path) -> Iterator[Diagnosis]:
     is_usual = folder.absolute() == Home.find(None).folder
     with Agent(Home.find(None if is_usual else str(folder))) as agent:
-        for part in _examine_files, _examine_key_sources, _examine_coordinator:
+        for part in (
+            _examine_files,
+            _examine_coordinator,
+            _examine_key_sources,
+        ):  # the log says which key signs
             yield from _try(part, agent)
         if agent.replica.state is not None:
             for part in _examine_journal, _examine_listing, _examine_witness, _examine_policy:
@@ -55,7 +59,7 @@ def _examine_key_sources(agent: Agent) -> Iterator[Diagnosis]:
     settings = agent.settings
     if settings.passphrase_file is not None:
         read_secret(str(settings.passphrase_file))
-    for source in filter(None, (settings.key, settings.next_key)):
+    for source in dict.fromkeys(filter(None, (agent.find_key_source(), settings.next_key))):
         public = read_public_key(source)
         if not public.is_plain:
             open_key(source, bytes)  # refuses one that the ssh-agent lacks
