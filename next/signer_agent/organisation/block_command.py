@@ -25,6 +25,7 @@ from quorumseal.wire.invitations import CODE_BYTES, Invitation, certificate_fing
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organisation.screens import CARRY, open_screen
 from signer_agent.signing.statements import attach, check_draft, now, sign_and_send
+from signer_agent.signing.texts import read_text
 
 ABOUT = """\
 Have the coordinator refuse somebody's keys at once. It takes their owner, or
@@ -36,7 +37,7 @@ Consumers trust the keys until the root revokes them: policy sign."""
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("name", metavar="NAME", help="whose keys")
     parser.add_argument("--key", action="append", default=[], metavar="FINGERPRINT", help="only this one")
-    parser.add_argument("--why", metavar="TEXT", help="what happened")
+    parser.add_argument("--why", type=read_text, metavar="TEXT", help="what happened")
     add_yes_option(parser)
     add_agent_options(parser)
 
@@ -86,7 +87,7 @@ def _block(
 ) -> tuple[str | None, bool]:
     """Return an invitation, if this block has made it count, and whether this agent is shut out."""
     state, ids = agent.state, frozenset(key.id for key in keys)
-    reasons = [attach(why.encode(errors="replace"))] if why else []
+    reasons = [attach(why.encode())] if why else []
     invitation = None if name == agent.settings.name or agent.is_air_gapped else _invite(agent, name)
     block = Block(
         signer=agent.settings.name,
