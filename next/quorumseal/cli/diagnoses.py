@@ -5,7 +5,6 @@ import stat
 from pathlib import Path
 
 from quorumseal.cli.explanations import explain_to_member
-from quorumseal.cli.refusals import ExplainedError
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
 from quorumseal.terminal.foreign_text import as_word
@@ -35,7 +34,7 @@ def wrong(says: str, next_step: str, command: str = "") -> Diagnosis:
 
 
 def refused(refusal: Refusal) -> Diagnosis:
-    explained = refusal if isinstance(refusal, ExplainedError) else explain_to_member(refusal)
+    explained = explain_to_member(refusal)
     return wrong(explained.reason, explained.next_step, explained.command)
 
 

@@ -10,6 +10,7 @@ from itertools import pairwise
 from typing import Final
 
 from quorumseal.cli.refusals import CoordinatorRefusal, ExplainedError, fact_text, fill_row
+from quorumseal.governance.mistakes import PolicyError
 from quorumseal.refusal import Fact, Refusal
 from quorumseal.terminal.foreign_text import as_word
 
@@ -268,6 +269,11 @@ _ARGUMENT: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._+@-]{0,128}")
 
 def explain_to_member(refusal: Refusal, option: str = "") -> ExplainedError:
     """Put a refusal into words.  Its command ends with the option, such as `` --home X``."""
+    if isinstance(refusal, ExplainedError):
+        return refusal
+    if isinstance(refusal, PolicyError):
+        command = refusal.command and f"quorumseal {refusal.command}{option}"
+        return ExplainedError(refusal.code, refusal.reason, refusal.next_step, command=command)
     code, facts = refusal.code, refusal.facts
     texts = _UNNAMED | {name: _number_or_text(name, fact) for name, fact in facts.items()}
     with_cause = f"{code} {facts.get('cause')}"

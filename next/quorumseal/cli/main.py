@@ -65,11 +65,7 @@ def _explain(refusal: Refusal, words: list[str]) -> ExplainedError:
     if isinstance(refusal, ExplainedError):
         return refusal
     from quorumseal.cli.explanations import explain_to_member, home_option
-    from quorumseal.governance.mistakes import PolicyError
 
-    if isinstance(refusal, PolicyError):
-        command = refusal.command and f"quorumseal {refusal.command}{home_option(words)}"
-        return ExplainedError(refusal.code, refusal.reason, refusal.next_step, command=command)
     return explain_to_member(refusal, home_option(words))
 
 

@@ -19,7 +19,7 @@ from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import Home
 from signer_agent.organisation.edit_command import draft_checked, read_policy_file
 from signer_agent.organisation.proposals import read_memory
-from signer_agent.organisation.screens import draw_marked, draw_review, explaining, open_screen
+from signer_agent.organisation.screens import draw_marked, draw_review, open_screen
 from signer_agent.signing.statements import now
 
 ABOUT = """\
@@ -35,13 +35,12 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     home, file = Home.find(arguments.home), as_word(arguments.file)
-    with explaining(home):
-        plan = read_policy_file(arguments.file)
-        if home.has_joined and home.read_trust() and home.read_settings().organisation == plan.organisation:
-            with open_agent(arguments) as agent:
-                _check_change(agent, plan, file, as_json=arguments.json)
-        else:
-            _check_founding(plan, file, as_json=arguments.json)
+    plan = read_policy_file(arguments.file)
+    if home.has_joined and home.read_trust() and home.read_settings().organisation == plan.organisation:
+        with open_agent(arguments) as agent:
+            _check_change(agent, plan, file, as_json=arguments.json)
+    else:
+        _check_founding(plan, file, as_json=arguments.json)
     return Exit.DONE
 
 

@@ -18,12 +18,12 @@ from quorumseal.governance.memory import Memory
 from quorumseal.governance.plan import Plan, plan_of
 from quorumseal.governance.policy_file import MAX_POLICY_FILE_BYTES, read_plan
 from quorumseal.proofs.strict_json.values import check_name
-from quorumseal.refusal import FormatError
+from quorumseal.refusal import FormatError, Refusal
 from quorumseal.rules.proposals import Proposal
 from quorumseal.terminal.foreign_text import as_word
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organisation import proposals
-from signer_agent.organisation.screens import explaining
+from signer_agent.replica.troubles import explain
 from signer_agent.signing.statements import now
 
 ABOUT = """\
@@ -82,22 +82,17 @@ def run(arguments: Namespace) -> int:
             if arguments.file is None and wishes == Wishes(at_once=wishes.at_once)
             else None
         )
+        file = edited or arguments.file
         try:
-            with explaining(agent.home):
-                file = edited or arguments.file
-                _propose(
-                    agent,
-                    plan if file is None else read_policy_file(file),
-                    wishes,
-                    yes=arguments.yes,
-                    as_json=arguments.json,
-                )
-        except ExplainedError as refusal:
+            plan = plan if file is None else read_policy_file(file)
+            _propose(agent, plan, wishes, yes=arguments.yes, as_json=arguments.json)
+        except Refusal as unexplained:
+            refusal = explain(unexplained, agent.home.option)
             if edited and refusal.code != "policy.unchanged":
                 refusal.warnings = (
-                    f"Your text is kept. Correct {as_word(edited)}, and give it to policy edit.",
+                    f"Your text is kept. To go on with it, give {as_word(edited)} to policy edit.",
                 )
-            raise
+            raise refusal from None
         if edited:
             remove_file(edited)
     return Exit.DONE

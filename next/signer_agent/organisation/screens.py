@@ -2,22 +2,18 @@
 """What the screens of this folder have in common."""
 
 import sys
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Iterable
 from datetime import datetime
 from typing import Final
 
-from quorumseal.cli.refusals import ExplainedError
 from quorumseal.governance.advice import advise, cost_of_lost_key
 from quorumseal.governance.description import describe
-from quorumseal.governance.mistakes import PolicyError
 from quorumseal.governance.review import Review
 from quorumseal.governance.words import code_of
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
-from signer_agent.home.home import Home
 
 CARRY: Final = "Carry the file to a colleague, who sends it by quorumseal submit."
 
@@ -56,13 +52,3 @@ def draw_review(screen: Screen, review: Review) -> None:
     draw_marked(screen, Mark.FACT, review.facts)
     draw_marked(screen, Mark.WARNING, review.warnings)
     draw_marked(screen, Mark.UNKNOWN, review.unknowns)
-
-
-@contextmanager
-def explaining(home: Home) -> Iterator[None]:
-    """Make the command that a refusal ends in work for this home."""
-    try:
-        yield
-    except PolicyError as error:
-        command = error.command and home.command(error.command)
-        raise ExplainedError(error.code, error.reason, error.next_step, command=command) from None

@@ -21,7 +21,7 @@ from quorumseal.terminal.screen import print_json
 from quorumseal.wire.link import Pending
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organisation import proposals
-from signer_agent.organisation.screens import explaining, open_screen
+from signer_agent.organisation.screens import open_screen
 from signer_agent.signing.pending import open_proposals
 from signer_agent.signing.statements import now
 
@@ -41,7 +41,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     wishes = Wishes(since=arguments.since, chosen=frozenset(arguments.key))
-    with open_agent(arguments) as agent, explaining(agent.home):
+    with open_agent(arguments) as agent:
         if not sign_what_waits(agent, arguments.proposal, wishes, yes=arguments.yes, as_json=arguments.json):
             _report_nothing(agent, as_json=arguments.json)
     return Exit.DONE
