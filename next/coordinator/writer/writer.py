@@ -52,9 +52,6 @@ class Counters:
 
     batches = 0
     works = 0
-    refused = 0
-    entries = 0
-    commit_seconds = 0.0
 
 
 class Writer:
@@ -231,7 +228,6 @@ class Writer:
                 return
             outcomes = [refusal] * len(works)
         self.counters.works += len(outcomes)
-        self.counters.refused += sum(isinstance(each, Exception) for each in outcomes)
         for outcome in outcomes:
             self._queue.answer_oldest(outcome)
 
@@ -258,9 +254,7 @@ class Writer:
         if head is not None and added:
             self._rewinds.mark.raise_to(head.state.checkpoint)
             COMMIT_SECONDS.observe(time.monotonic() - began)
-            self.counters.commit_seconds += time.monotonic() - began
             self.counters.batches += 1
-            self.counters.entries += len(added)
             if self.head is not None and self.head.state.first != head.state.first:
                 self._rewinds.forget_last_log()
             self._outage = None
