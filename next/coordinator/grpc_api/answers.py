@@ -168,7 +168,7 @@ class Answers:
     def _state(self) -> LogState:
         head = self._writer.head
         if head is None:
-            raise Refusal("coordinator.founding")
+            raise Refusal("coordinator.not_founded")
         return head.state
 
     async def _read(self, turn: Turn, read: Callable[[Transaction, LogState], _Result]) -> _Result:

@@ -25,7 +25,7 @@ def take_statement(
     """Log a statement.  The writer takes it back if its attachments are refused."""
     step = batch.step
     before = step.state
-    require(before is not None, "coordinator.founding")
+    require(before is not None, "coordinator.not_founded")
     statement = step.submit(envelope)
     if step.state is before:
         return  # it stood there already, and what was erased since stays erased

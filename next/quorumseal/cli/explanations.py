@@ -213,7 +213,6 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("coordinator.refused", "The coordinator refused, and gave the code {said}", *_DOCTOR),
     ("coordinator.refused", "The coordinator refused, and gave no reason", *_DOCTOR),
     ("coordinator.defect", "The coordinator has met a defect of its own", "Tell its operator."),
-    ("coordinator.founding", "The organisation is not founded yet", "All founders must join first."),
     ("address.malformed", "An address is written HOST:PORT, and several with commas", "Correct it."),
     ("certificate.malformed", "The coordinator's certificate cannot be read", *_DOCTOR),
     ("caller.unknown", "This machine's key, or your invitation, is not known there", *_INVITE),

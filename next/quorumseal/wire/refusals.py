@@ -46,7 +46,7 @@ _CODES: Final = frozenset(
     {
         "bundle.missing",
         "coordinator.defect",
-        "coordinator.founding",
+        "coordinator.not_founded",
         "key.blocked",
         "key.taken",
         "key.unlisted",

@@ -37,7 +37,7 @@ def test_the_founding_is_drafted_once_all_have_enrolled_and_adopted_once_all_hav
             served.link(invitation.key).enroll(enrolment_of(name, invitation.key))
         (first,) = link.get_pending().proposals
         assert refusal_of(link.put_proposal, founding(at=now())).code == "proposal.stale"
-        assert refusal_of(link.get_attachments, [key("log").id]).code == "coordinator.founding"
+        assert refusal_of(link.get_attachments, [key("log").id]).code == "coordinator.not_founded"
 
         # carol loses her key before she has signed.
         again = served.invite("carol")
