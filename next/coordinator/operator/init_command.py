@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from contextlib import closing
 from typing import Final
 
-from coordinator.operator.invitations import SECRET_WARNING, draw_invitations, invite_all, read_name
+from coordinator.operator.invitations import SECRET_WARNING, draw_invitations, invite_all
 from coordinator.operator.new_folder import (
     add_layout_options,
     making_folder,
@@ -19,6 +19,7 @@ from coordinator.operator.new_folder import (
 from coordinator.server.addresses import is_loopback
 from coordinator.server.founding import offer_founding, read_policy_file
 from coordinator.server.settings import POLICY_FILE, CoordinatorSettings, add_folder_option, in_folder
+from quorumseal.cli.options import read_name
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.governance.founding import read_founders, suggest_policy_file
 from quorumseal.record.marks import Mark

@@ -2,7 +2,6 @@
 """Invitations to the coordinator of a folder, and how they are shown."""
 
 import os
-from argparse import ArgumentTypeError
 from collections.abc import Iterable
 from datetime import UTC, datetime
 from typing import Final
@@ -12,21 +11,11 @@ from coordinator.membership.papers import INVITATION_LIFETIME
 from coordinator.process.server_certificate import read_tls
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Transaction
-from quorumseal.proofs.strict_json.values import check_name
-from quorumseal.refusal import FormatError
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen
 from quorumseal.wire.invitations import CODE_BYTES, Invitation, certificate_fingerprint
 
 SECRET_WARNING: Final = f"It is secret, and works once within {INVITATION_LIFETIME.days} days."
-
-
-def read_name(text: str) -> str:
-    """Read an argument that names a person, a role, a product or an organisation."""
-    try:
-        return check_name(text)
-    except FormatError:
-        raise ArgumentTypeError(f"{as_word(text)} is no name: use a-z, 0-9 and . _ - between them") from None
 
 
 def invite_all(

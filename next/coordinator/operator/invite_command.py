@@ -7,7 +7,7 @@ from contextlib import closing
 from typing import Final
 
 from coordinator.membership.operations import withdraw
-from coordinator.operator.invitations import SECRET_WARNING, draw_invitations, invite_all, read_name
+from coordinator.operator.invitations import SECRET_WARNING, draw_invitations, invite_all
 from coordinator.server.database import check_database
 from coordinator.server.founding import offer_founding
 from coordinator.server.settings import (
@@ -18,6 +18,7 @@ from coordinator.server.settings import (
     read_settings,
 )
 from coordinator.storage.storage import Storage
+from quorumseal.cli.options import read_name
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import as_word

@@ -7,6 +7,9 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final
 
+from quorumseal.proofs.strict_json.values import check_name
+from quorumseal.refusal import FormatError
+from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.times import time_text
 
 _RFC_3339: Final = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:[0-5]\d)"
@@ -19,6 +22,14 @@ def add_at_option(parser: ArgumentParser) -> None:
 def at_warnings(at: datetime | None) -> tuple[str, ...]:
     """Return what a screen must say if ``--at`` was given."""
     return () if at is None else (f"Judged as of {time_text(at)}, because of --at.",)
+
+
+def read_name(text: str) -> str:
+    """Read an argument that names a person, a role, a product or an organisation."""
+    try:
+        return check_name(text)
+    except FormatError:
+        raise ArgumentTypeError(f"{as_word(text)} is no name: use a-z, 0-9 and . _ - between them") from None
 
 
 def _read_time(text: str) -> datetime:

@@ -5,6 +5,7 @@ from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Sequence
 from typing import Final
 
+from quorumseal.cli.options import read_name
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record
@@ -17,7 +18,6 @@ from quorumseal.value import plain
 from signer_agent.agent import add_agent_options
 from signer_agent.releases.desk import Desk, open_desk
 from signer_agent.releases.release_argument import Release, request_option
-from signer_agent.review.approval import read_name
 
 ABOUT: Final = """\
 List releases: those that wait for you, those that wait for others, and then

@@ -8,6 +8,7 @@ from typing import Final
 
 from quorumseal.artifacts.digests import hash_files
 from quorumseal.artifacts.finder import HashedFile
+from quorumseal.cli.options import read_name
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
@@ -19,7 +20,7 @@ from signer_agent.releases.desk import Desk, open_desk
 from signer_agent.releases.release_argument import Release, add_release_argument, parse_release
 from signer_agent.requests.drafts import Wish
 from signer_agent.requests.request import add_request_options, ask_for
-from signer_agent.review.approval import Consent, read_name
+from signer_agent.review.approval import Consent
 from signer_agent.review.evidence import gather_evidence, name_files
 from signer_agent.review.files import Files, Sources, gather_files
 from signer_agent.review.review import private_folder

@@ -5,14 +5,14 @@ from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Sequence
 
 from quorumseal.cli.dialogue import add_yes_option, ask, confirm, declined
+from quorumseal.cli.options import read_name
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.governance.plan import EVERYONE
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval, Decision, Rejection, Request, Statement
-from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.record.findings import Finding, write_findings
 from quorumseal.record.marks import Mark
-from quorumseal.refusal import FormatError, Refusal
+from quorumseal.refusal import Refusal
 from quorumseal.rules import labels
 from quorumseal.rules.file_names import check_names
 from quorumseal.rules.notes import DecisionNotes, RequestNotes, check_notes
@@ -64,13 +64,6 @@ def add_consent_options(parser: ArgumentParser, *, why: str, needs_why: bool = F
     )
     add("--despite", action="append", default=[], metavar="CODES", help="approve despite these warnings")
     add_yes_option(parser)
-
-
-def read_name(text: str) -> str:
-    try:
-        return check_name(text)
-    except FormatError:
-        raise ArgumentTypeError("a name has only a-z 0-9 . _ -") from None
 
 
 def roles_in_quorum(agent: Agent, request: Request) -> frozenset[str]:
