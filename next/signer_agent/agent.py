@@ -7,9 +7,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import cached_property
-from typing import Final, Self
+from typing import Self
 
-from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Rejection
@@ -37,8 +36,6 @@ from signer_agent.replica.intake import Affiliation, read_log
 from signer_agent.replica.journal import Journal, KeptStatement
 from signer_agent.replica.replica import Replica
 from signer_agent.replica.witness import cosign_head
-
-_MAX_CERTIFICATE_BYTES: Final = 1 << 20
 
 
 class Agent:
@@ -73,8 +70,7 @@ class Agent:
         if self._link is None:
             from quorumseal.wire.connection import connect
 
-            settings, file = self.settings, self.settings.certificate
-            certificate = read_bytes(str(file), _MAX_CERTIFICATE_BYTES) if file else None
+            settings, certificate = self.settings, self.settings.read_certificate()
             self._link = connect(settings.coordinator, certificate, settings.organisation, self._agent_key)
         return self._link
 

@@ -42,6 +42,10 @@ class AgentSettings(Value):
     approve_matching: bool = False
     """A machine's ``agent run`` approves what has the same bytes as its own files."""
 
+    def read_certificate(self) -> bytes | None:
+        """Return the coordinator's own; None if a public authority vouches for it."""
+        return read_bytes(str(self.certificate), MAX_DOCUMENT_BYTES) if self.certificate else None
+
 
 class Home:
     """The files of one agent."""

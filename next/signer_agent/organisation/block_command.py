@@ -6,12 +6,10 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Sequence
 
 from quorumseal.cli.dialogue import add_yes_option, confirm
-from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.memory import recall
 from quorumseal.governance.words import fingerprint
-from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
 from quorumseal.record.marks import Mark
@@ -124,7 +122,7 @@ def _block(
 
 def _invite(agent: Agent, name: str) -> Invitation:
     settings = agent.settings
-    certificate = read_bytes(str(settings.certificate), MAX_DOCUMENT_BYTES) if settings.certificate else None
+    certificate = settings.read_certificate()
     return Invitation(
         name=name,
         organisation=settings.organisation,

@@ -76,7 +76,7 @@ def enrol(agent: Agent, invitation: Invitation) -> None:
         return
     from quorumseal.wire.connection import connect
 
-    certificate = read_bytes(str(settings.certificate), MAX_DOCUMENT_BYTES) if settings.certificate else None
+    certificate = settings.read_certificate()
     with closing(connect(settings.coordinator, certificate, settings.organisation, invitation.key)) as link:
         link.enroll(envelope)
     replace_file(marker, voucher.id.encode())
