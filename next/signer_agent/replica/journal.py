@@ -10,7 +10,7 @@ from datetime import datetime, timedelta
 from typing import Final
 
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
-from quorumseal.kernel.statements import MAX_OPEN_TIME, Approval, Decision, Rejection, Request, Statement
+from quorumseal.kernel.statements import MAX_OPEN_TIME, Decision, Rejection, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.document import canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import Fields
@@ -115,9 +115,6 @@ class Journal:
             return statement.request in state.open
         if not signed or at - statement.signed_at > MAX_OPEN_TIME:
             return False
-        waiting = (each.statement.digest for each in self.unarrived())
-        if isinstance(statement, Approval) and statement.request in waiting:
-            return True  # its signer's own request is on its way, too
         try:
             admit(statement, signed[0].key, state, self._replica, at=max(at, state.ledger.at))
         except Refusal:
