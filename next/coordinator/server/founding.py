@@ -1,19 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """Until the founders have signed, ``policy.toml`` in the folder says what they are offered."""
 
-from typing import Final
-
 from coordinator.membership.operations import store_founding
 from coordinator.server.settings import POLICY_FILE, CoordinatorSettings
 from coordinator.storage.storage import Transaction
 from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.governance.founding import read_founders
+from quorumseal.governance.policy_file import MAX_POLICY_FILE_BYTES
 from quorumseal.kernel.signers import Key
 from quorumseal.refusal import FormatError
 from quorumseal.terminal.foreign_text import as_word
-
-_MAX_POLICY_FILE_BYTES: Final = 1 << 20
 
 
 def origin_of(organisation: str, first_key: Key) -> str:
@@ -23,7 +20,7 @@ def origin_of(organisation: str, first_key: Key) -> str:
 
 def read_policy_file(path: str) -> str:
     try:
-        return read_bytes(path, _MAX_POLICY_FILE_BYTES).decode()
+        return read_bytes(path, MAX_POLICY_FILE_BYTES).decode()
     except (UnicodeDecodeError, FormatError):
         raise ExplainedError("usage.file", f"{as_word(path)} is no policy.toml", "Check the name.") from None
 

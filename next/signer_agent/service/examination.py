@@ -3,11 +3,11 @@
 
 import stat
 from collections.abc import Callable, Iterable, Iterator
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 from pathlib import Path
-from typing import Final
 
 from quorumseal.cli.diagnoses import Diagnosis, fine, refused, warning, wrong
+from quorumseal.governance.advice import RENEWAL_NOTICE
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Rejection
 from quorumseal.keys.key_files import read_secret
@@ -20,8 +20,6 @@ from signer_agent.agent import Agent
 from signer_agent.home.home import Home
 from signer_agent.replica.troubles import damaged, explain
 from signer_agent.replica.witness import find_witness_name
-
-RENEW_WITHIN: Final = timedelta(days=30)
 
 
 def examine(folder: Path) -> Iterator[Diagnosis]:
@@ -114,7 +112,7 @@ def _examine_policy(agent: Agent) -> Iterator[Diagnosis]:
     renew = agent.home.command("policy edit --renew")
     if state.policy.expires <= at:
         yield wrong(f"The policy expired on {day_text(state.policy.expires)}", "Renew it", renew)
-    elif state.policy.expires - at < RENEW_WITHIN:
+    elif state.policy.expires - at <= RENEWAL_NOTICE:
         yield warning(f"The policy expires on {day_text(state.policy.expires)}", "Renew it", renew)
     else:
         yield fine(f"The policy lasts until {day_text(state.policy.expires)}")
