@@ -17,7 +17,7 @@ _NEW: Final = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXE
 _READ: Final = os.O_RDONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC
 
 
-class Folder(Value, kw_only=False):
+class PublicFolder(Value, kw_only=False):
     """Its files are opened relative to it, so that it cannot be swapped meanwhile.  No link is followed."""
 
     path: Path

@@ -11,7 +11,7 @@ from typing import Final
 from coordinator.log.head import Head
 from coordinator.process.threads import Worker
 from coordinator.publication.documents import STATUS_NAME, StatusSigner, write_bundle
-from coordinator.publication.folder import Folder
+from coordinator.publication.folder import PublicFolder
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.writer import Writer
 from quorumseal.cli.refusals import ExplainedError
@@ -36,7 +36,9 @@ class Publisher:
     def __init__(self, writer: Writer, folders: Sequence[Path]) -> None:
         self._writer = writer
         self._statuses = StatusSigner(writer)
-        self._deliveries = [Delivery(writer, self._statuses, Folder(path.absolute())) for path in folders]
+        self._deliveries = [
+            Delivery(writer, self._statuses, PublicFolder(path.absolute())) for path in folders
+        ]
 
     def start(self) -> None:
         for delivery in self._deliveries:
@@ -72,7 +74,7 @@ class Delivery:
     standby's own disk is filled from the beginning.
     """
 
-    def __init__(self, writer: Writer, statuses: StatusSigner, folder: Folder) -> None:
+    def __init__(self, writer: Writer, statuses: StatusSigner, folder: PublicFolder) -> None:
         self._writer, self._statuses, self._folder = writer, statuses, folder
         self.worker = Worker(f"publisher to {folder.path}", self._work)
         self.obstacle: ExplainedError | None = None

@@ -16,7 +16,7 @@ from typing import Final
 from urllib.parse import quote, unquote, urlsplit
 
 from quorumseal.artifacts.finder import HashedFile
-from quorumseal.cli.http_client import Limits, NoAnswerError, fetch_pieces
+from quorumseal.cli.http_client import FetchLimits, NoAnswerError, fetch_pieces
 from quorumseal.kernel.documents import Subject
 from quorumseal.terminal.screen import Progress
 
@@ -64,7 +64,7 @@ def download_artifacts(
     try:
         for number, artifact in enumerate(artifacts):
             earned = MAX_WAIT_SECONDS + number * _SECONDS_PER_FILE + done / MIN_BYTES_PER_SECOND
-            limits = Limits(
+            limits = FetchLimits(
                 max_bytes=room - done,
                 seconds=min(MAX_WAIT_SECONDS, began + earned - time.monotonic()),
                 min_bytes_per_second=MIN_BYTES_PER_SECOND,

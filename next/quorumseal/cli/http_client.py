@@ -28,7 +28,7 @@ class NoAnswerError(Exception):
     """Its text says why.  It never shows the address, which may hold a secret."""
 
 
-class Limits(Value):
+class FetchLimits(Value):
     """What one call may cost, with all its redirects."""
 
     max_bytes: int
@@ -48,10 +48,12 @@ class Piece(Value):
 
 
 def fetch(url: str, *, max_bytes: int, seconds: float) -> bytes:
-    return b"".join(each.data for each in fetch_pieces(url, Limits(max_bytes=max_bytes, seconds=seconds)))
+    return b"".join(
+        each.data for each in fetch_pieces(url, FetchLimits(max_bytes=max_bytes, seconds=seconds))
+    )
 
 
-def fetch_pieces(url: str, limits: Limits) -> Iterator[Piece]:
+def fetch_pieces(url: str, limits: FetchLimits) -> Iterator[Piece]:
     end = time.monotonic() + limits.seconds
     try:
         for _ in range(MAX_REDIRECTS + 1):
@@ -64,7 +66,7 @@ def fetch_pieces(url: str, limits: Limits) -> Iterator[Piece]:
     raise NoAnswerError("it redirects too often")
 
 
-def _get_in_time(url: str, limits: Limits, end: float) -> Generator[Piece, None, str | None]:
+def _get_in_time(url: str, limits: FetchLimits, end: float) -> Generator[Piece, None, str | None]:
     """A socket's timeout holds for one read only, and not for a name server: so a thread does the call."""
     connection = _connection_to(urlsplit(url), timeout=max(end - time.monotonic(), 0.001))
     answers: SimpleQueue[Piece | str | Exception | None] = SimpleQueue()
@@ -104,7 +106,9 @@ def _get_in_time(url: str, limits: Limits, end: float) -> Generator[Piece, None,
                 connected.shutdown(socket.SHUT_RDWR)
 
 
-def _get(connection: HTTPConnection, url: str, limits: Limits, take: Callable[[Piece], None]) -> str | None:
+def _get(
+    connection: HTTPConnection, url: str, limits: FetchLimits, take: Callable[[Piece], None]
+) -> str | None:
     """Hand over the body, or return the address to which the server redirects."""
     parts = urlsplit(url)
     with closing(connection):

@@ -11,7 +11,7 @@ import pytest
 
 from quorumseal.artifacts import downloads
 from quorumseal.artifacts.downloads import check_address, download_artifacts
-from quorumseal.cli.http_client import Limits, NoAnswerError, fetch_pieces
+from quorumseal.cli.http_client import FetchLimits, NoAnswerError, fetch_pieces
 from quorumseal.terminal.screen import no_progress
 from tests.stage.documents import GOOD, subject
 from tests.stage.table import for_each_row
@@ -92,7 +92,7 @@ def test_a_name_that_changes_its_address_after_the_check_gets_no_request(
         )
         url = f"http://{host.replace('127.0.0.1', 'evil.example')}/"
         with pytest.raises(NoAnswerError, match="inside"):
-            list(fetch_pieces(url, Limits(max_bytes=10, seconds=10, check=check)))
+            list(fetch_pieces(url, FetchLimits(max_bytes=10, seconds=10, check=check)))
     assert not any(asked)
 
 
@@ -121,5 +121,7 @@ def test_a_download_is_bounded_in_time_and_size(
 @pytest.mark.slow
 def test_a_download_that_is_fast_enough_may_take_longer() -> None:
     with serving(lambda _: chain([OK], slowly(b"x" * 100, 60))) as host:
-        pieces = fetch_pieces(f"http://{host}", Limits(max_bytes=6000, seconds=1, min_bytes_per_second=10))
+        pieces = fetch_pieces(
+            f"http://{host}", FetchLimits(max_bytes=6000, seconds=1, min_bytes_per_second=10)
+        )
         assert sum(len(each.data) for each in pieces) == 6000

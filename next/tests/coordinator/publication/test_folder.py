@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.publication.folder import Folder
+from coordinator.publication.folder import PublicFolder
 from quorumseal.cli.refusals import ExplainedError
 
 
 def test_a_web_server_can_read_what_a_service_publishes(tmp_path: Path) -> None:
     before = os.umask(0o077)
     try:
-        Folder(tmp_path / "new").add("bundle", b"bytes")
+        PublicFolder(tmp_path / "new").add("bundle", b"bytes")
     finally:
         os.umask(before)
     assert (tmp_path / "new" / "bundle").stat().st_mode & 0o777 == 0o644
@@ -22,7 +22,7 @@ def test_a_web_server_can_read_what_a_service_publishes(tmp_path: Path) -> None:
 
 def test_other_bytes_under_a_name_are_kept_under_another(tmp_path: Path) -> None:
     for data in (b"first", b"first", b"second", b"second"):
-        Folder(tmp_path).add("bundle", data)
+        PublicFolder(tmp_path).add("bundle", data)
     assert (tmp_path / "bundle").read_bytes() == b"second"
     assert sorted(each.read_bytes() for each in tmp_path.iterdir()) == [b"first", b"second"]
 
@@ -32,9 +32,9 @@ def test_a_link_is_not_followed_and_a_pipe_is_not_waited_for(tmp_path: Path) -> 
     (tmp_path / "link").symlink_to("secret")
     os.mkfifo(tmp_path / "pipe")
     for name in ("link", "pipe"):
-        assert Folder(tmp_path).find(name, 100) is None
-        Folder(tmp_path).add(name, b"bytes")
-        assert Folder(tmp_path).has(name, b"bytes")
+        assert PublicFolder(tmp_path).find(name, 100) is None
+        PublicFolder(tmp_path).add(name, b"bytes")
+        assert PublicFolder(tmp_path).has(name, b"bytes")
     assert (tmp_path / "secret").read_bytes() == b"secret"
 
 
@@ -44,14 +44,14 @@ def test_a_full_disk_leaves_the_old_file_and_no_draft(
     def fail(_: int) -> None:
         raise OSError(errno.ENOSPC, "No space left on device")
 
-    Folder(tmp_path).replace("status.json", b"old")
+    PublicFolder(tmp_path).replace("status.json", b"old")
     monkeypatch.setattr(os, "fsync", fail)
     with pytest.raises(ExplainedError, match="No space left"):
-        Folder(tmp_path).replace("status.json", b"new")
+        PublicFolder(tmp_path).replace("status.json", b"new")
     assert [each.read_bytes() for each in tmp_path.iterdir()] == [b"old"]
 
 
 @pytest.mark.parametrize("name", ["", ".", "..", "../up", "in/side", "/root"])
 def test_only_plain_names_are_published(tmp_path: Path, name: str) -> None:
     with pytest.raises(ValueError, match="no plain file name"):
-        Folder(tmp_path).add(name, b"bytes")
+        PublicFolder(tmp_path).add(name, b"bytes")

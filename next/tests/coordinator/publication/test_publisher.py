@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.publication.folder import Folder
+from coordinator.publication.folder import PublicFolder
 from coordinator.publication.publisher import Publisher
 from quorumseal.kernel.status import open_status
 from quorumseal.proofs.log.note import Checkpoint, sign_checkpoint
@@ -37,13 +37,13 @@ def _patience(monkeypatch: pytest.MonkeyPatch) -> None:
 def written(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The names that were given to a folder, in order."""
     names: list[str] = []
-    for method in (Folder.add, Folder.replace):
+    for method in (PublicFolder.add, PublicFolder.replace):
 
-        def record(folder: Folder, name: str, data: bytes, write: object = method) -> None:
+        def record(folder: PublicFolder, name: str, data: bytes, write: object = method) -> None:
             names.append(name)
             write(folder, name, data)  # type: ignore[operator]
 
-        monkeypatch.setattr(Folder, method.__name__, record)
+        monkeypatch.setattr(PublicFolder, method.__name__, record)
     return names
 
 
@@ -86,7 +86,7 @@ def test_an_emptied_folder_gets_the_bundles_of_all_logs(
     desk.change(log=witnessed_log(origin="log.acme.example/2"))
     second = desk.release("2.0")
     if bookmark is not None:
-        Folder(tmp_path / "web").replace(".quorumseal-delivered", bookmark)
+        PublicFolder(tmp_path / "web").replace(".quorumseal-delivered", bookmark)
     with publishing(desk, tmp_path / "web") as publisher:
         publisher.get_published(None)
     found = [each.read_bytes() for each in sorted((tmp_path / "web").glob("widget*"))]
