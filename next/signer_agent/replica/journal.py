@@ -81,7 +81,8 @@ class Journal:
     def send_again(self, state: LogState, link: Link, *, at: datetime) -> bool:
         """Send what can still matter, and drop the rest; return whether the log may have grown."""
         has_sent, on_their_way = False, set[str]()
-        for kept in self.unarrived():
+        # One statement that the coordinator cannot take holds back all later ones, so each no goes first.
+        for kept in sorted(self.unarrived(), key=lambda each: not _rejects_open(each.statement, state)):
             statement = kept.statement
             follows_its_request = isinstance(statement, Decision) and statement.request in on_their_way
             if not follows_its_request and not self._can_matter(kept, state, at):
@@ -109,9 +110,8 @@ class Journal:
 
     def _can_matter(self, kept: KeptStatement, state: LogState, at: datetime) -> bool:
         statement, signed = kept.statement, state.policy.signers_of(kept.envelope)
-        if isinstance(
-            statement, Rejection
-        ):  # by no clock, and by no rule that the coordinator can bring about
+        # A no ends by no clock, and by no rule that the coordinator can bring about.
+        if isinstance(statement, Rejection):
             return statement.request in state.open
         if not signed or at - statement.signed_at > MAX_OPEN_TIME:
             return False
@@ -143,6 +143,10 @@ def describe_statement(statement: Statement, history: History) -> str:
         return f"{kind} for {statement.product} {statement.version}"
     case = _find_case(statement, history) if isinstance(statement, Decision) else None
     return f"{kind} of {case.request.product} {case.request.version}" if case else kind
+
+
+def _rejects_open(statement: Statement, state: LogState) -> bool:
+    return isinstance(statement, Rejection) and statement.request in state.open
 
 
 def _find_case(decision: Decision, history: History) -> Case | None:

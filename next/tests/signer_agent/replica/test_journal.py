@@ -60,6 +60,19 @@ def test_a_refusal_ends_all_but_a_rejection(
     assert bool(office.case(asked).ceremony.decisions) == is_sent_again
 
 
+def test_a_rejection_waits_behind_nothing_that_the_coordinator_cannot_take(laptops: Laptops) -> None:
+    office, link = laptops.office, laptops.link
+    asked, vetoed = office.ask(), office.ask(version="2.0")
+    dan, link.is_down = laptops.synced("dan"), True
+    stuck = approval("dan", asked, office.now, ROLES)
+    code_of(lambda: dan.send(stuck, ()))
+    code_of(lambda: dan.send(rejection("dan", vetoed, office.now, ROLES), ()))
+    link.is_down = False
+    link.take = lambda sent: (refusing("coordinator.defect") if sent == stuck else office.submit)(sent)
+    dan.sync()
+    assert len(office.case(vetoed).ceremony.decisions) == 1
+
+
 @pytest.mark.parametrize("is_parked_in_a_note", [False, True])
 def test_a_swallowed_veto_is_said_loudly_before_and_after_the_release(
     laptops: Laptops, said: Callable[[], str], is_parked_in_a_note: bool
