@@ -65,6 +65,7 @@ def run(arguments: Namespace) -> int:
     with open_agent(arguments) as agent:
         desk = Desk(agent, arguments)
         if arguments.log is not None:
+            _make_folder(arguments.to)
             _fetch_log(desk, os.path.join(arguments.to, arguments.log))
         else:
             agent.sync()
@@ -137,12 +138,16 @@ def _find_standing(desk: Desk, release: Release) -> Case:
     raise ExplainedError(code, reason, label, command=desk.command(words))
 
 
-def _write(folder: str, files: Mapping[str, bytes]) -> list[str]:
+def _make_folder(folder: str) -> None:
     try:
         os.makedirs(folder or os.curdir, exist_ok=True)
     except OSError as error:
         reason = f"{as_word(folder)} cannot be made: {error.strerror}"
         raise ExplainedError("usage.file", reason, "Name another folder with --to.") from None
+
+
+def _write(folder: str, files: Mapping[str, bytes]) -> list[str]:
+    _make_folder(folder)
     paths = [os.path.join(folder, name) for name in files]
     for path, data in zip(paths, files.values(), strict=True):
         replace_file(path, data)

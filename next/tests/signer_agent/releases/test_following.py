@@ -148,3 +148,8 @@ def test_join_with_a_code_signs_no_new_log_that_has_another(people: People) -> N
     line = Invitation(name="bob", organisation="acme", address="127.0.0.1:1", code=bytes(16))
     assert people.run("bob", f"join {line} --code 0000 --yes", ends=3).code == "join.code"
     assert len(people.link.proposals) == 1
+
+
+def test_fetch_makes_the_folder_for_a_copy_of_the_log_too(people: People) -> None:
+    people.run("bob", "fetch --log log.parcel --to stick")
+    assert (people.folder / "stick" / "log.parcel").is_file()
