@@ -73,14 +73,19 @@ def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bo
     return Restored(head=head, former=former)
 
 
-def check_stopped(settings: CoordinatorSettings) -> None:
+def is_stopped(settings: CoordinatorSettings) -> bool:
     try:
-        if fetch_health(settings) is None:
-            return
-    except TimeoutError:
-        pass
-    next_step = "Stop it and its standbys, and run this again."
-    raise ExplainedError("coordinator.running", "Nothing was changed: the coordinator still runs", next_step)
+        return fetch_health(settings) is None
+    except TimeoutError:  # it runs, and hangs
+        return False
+
+
+def check_stopped(settings: CoordinatorSettings) -> None:
+    if not is_stopped(settings):
+        next_step = "Stop it and its standbys, and run this again."
+        raise ExplainedError(
+            "coordinator.running", "Nothing was changed: the coordinator still runs", next_step
+        )
 
 
 def _organisation_of(file: Path) -> str:

@@ -19,11 +19,10 @@ from coordinator.operator.new_folder import (
     open_unused_database,
     read_layout,
 )
-from coordinator.operator.restoration import Restored, check_stopped, find_organisation, restore
+from coordinator.operator.restoration import Restored, check_stopped, find_organisation, is_stopped, restore
 from coordinator.server.addresses import is_loopback
 from coordinator.server.database import check_database
 from coordinator.server.founding import origin_of
-from coordinator.server.monitor import fetch_health
 from coordinator.server.settings import (
     CoordinatorSettings,
     Folder,
@@ -167,7 +166,7 @@ def _report_restored(settings: CoordinatorSettings, restored: Restored, *, as_js
     if waits is not None:
         screen.say(Mark.WAITING, f"It will only answer reads at first: {waits}.")
         screen.add("Once it runs, any command of theirs ends the wait, such as quorumseal list.")
-    if fetch_health(settings) is None:
+    if is_stopped(settings):
         screen.command("Start it:", folder.command("coordinator run"))
     else:
         screen.command("See that it goes on:", folder.command("doctor"))

@@ -1,4 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
+import socket
 import sqlite3
 from collections.abc import Callable
 from contextlib import closing
@@ -148,3 +149,11 @@ def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_folder_le
     with running(settings()) as coordinator:
         assert coordinator.health().is_serving
         assert "A new log waits for alice, bob or carol" in type_in("doctor", ends=3).text
+
+
+def test_a_copy_is_restored_beside_a_coordinator_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
+    office = set_up_founded()
+    monkeypatch.setattr("coordinator.server.monitor._MAX_SECONDS", 0.01)
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        (FOLDER / "health-address").write_text(f"127.0.0.1:{silent.getsockname()[1]}")
+        assert "quorumseal doctor" in type_in(f"coordinator restore {copy_log(office, 'log.parcel')}").text
