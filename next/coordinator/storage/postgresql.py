@@ -48,7 +48,8 @@ class Connections:
             raise ExplainedError(
                 "usage.extra",
                 "the driver for PostgreSQL is not installed",
-                "Install it: pip install 'quorumseal[coordinator,postgresql]'",
+                "Install it, in the checkout that you installed from:",
+                command="pipx install --force '.[agent,coordinator,postgresql]'",
             ) from None
 
         @event.listens_for(engine, "connect")

@@ -116,7 +116,8 @@ def test_a_restored_database_without_its_mark_waits_while_a_witness_may_know_mor
     assert not desk.writer.obstacles()
 
 
-def test_a_restored_database_that_reaches_the_mark_waits_for_nobody(desk: Desk, tmp_path: Path) -> None:
+@pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
+def test_a_restored_file_that_reaches_the_mark_waits_for_nobody(desk: Desk, tmp_path: Path) -> None:
     write_backup(desk.database, tmp_path / "backup", "acme")
     desk.stop()
     restore(desk, tmp_path / "backup")

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 import socket
 import sqlite3
+import sys
 from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
@@ -84,6 +85,16 @@ def test_a_backup_behind_the_high_water_mark_needs_an_agents_copy(database_url: 
 
 
 @pytest.mark.slow
+def test_the_mark_vouches_for_a_move_from_a_file_but_not_where_a_standby_may_have_written(
+    postgresql_url: str,
+) -> None:
+    HighWaterMark(FOLDER / "high-water-mark").raise_to(set_up_founded().state.checkpoint)
+    type_in("coordinator backup monday")
+    assert not type_in(f"coordinator restore monday --database {postgresql_url} --json").json["waits"]
+    assert type_in("coordinator restore monday --json").json["waits"]
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("file", ["backup", "first.parcel"])
 def test_a_log_moves_to_postgresql_and_back_and_the_settings_follow(file: str, postgresql_url: str) -> None:
     size = set_up_founded().state.size
@@ -93,6 +104,14 @@ def test_a_log_moves_to_postgresql_and_back_and_the_settings_follow(file: str, p
     type_in("coordinator backup back")
     type_in("coordinator restore back --database again.db")
     assert (settings().database, entries()) == (str(Path("again.db").absolute()), size)
+
+
+def test_a_missing_driver_is_added_the_way_the_program_was_installed(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setitem(sys.modules, "psycopg", None)
+    refused = type_in(
+        f"coordinator init acme {THREE} --database postgresql://alice@db.acme.example/a", ends=2
+    )
+    assert "pipx install --force" in refused.err
 
 
 def test_a_log_that_another_key_signs_does_not_get_into_an_empty_database() -> None:
