@@ -50,7 +50,7 @@ def read_coordinators(connection: Connection) -> list[RunningCoordinator]:
 
 
 def has_other_coordinator(connection: Connection) -> bool:
-    """Whether another coordinator is connected whose clock agrees with the database's."""
+    """Whether another coordinator is connected that is fit to write."""
     return connection.exec_driver_sql(_OTHERS).first() is not None
 
 

@@ -41,7 +41,7 @@ class FileSession:
     def is_writer(self) -> bool:
         return self._lock is not None
 
-    def try_lock(self) -> bool:
+    def try_lock(self, *, has_key: bool) -> bool:  # noqa: ARG002 - nobody stands by
         if self._lock is None:
             self._lock = lock_file(self._file)
         return True
@@ -49,8 +49,8 @@ class FileSession:
     def begin(self) -> AbstractContextManager[Connection]:
         return self._engines.writing()
 
-    def compare_clocks(self) -> None:
-        """A file has no clock of its own."""
+    def compare_with_others(self, *, has_key: bool) -> None:
+        """A file has no clock of its own, and nobody stands by."""
 
     def give_way(self) -> None:
         """Nobody stands by."""
@@ -85,8 +85,8 @@ class ServerSession:
         """Once it is False, another coordinator may have written."""
         return self._has_locked and self._is_connected() and not self._is_silent()
 
-    def try_lock(self) -> bool:
-        """Become the writer, unless another coordinator writes, or stands by with a better clock."""
+    def try_lock(self, *, has_key: bool) -> bool:
+        """Become the writer, unless another coordinator writes, or stands by and is fitter."""
         if not self._watchdog.is_alive:
             self._watchdog.start()
         with self._engines.translating_errors():
@@ -95,7 +95,7 @@ class ServerSession:
                 self._record_answer()
                 self._connection = self._connect()
             with self._connection.begin():
-                if not self._has_worse_clock(self._connection):
+                if not self._is_less_fit(self._connection, has_key=has_key):
                     end_silent_writer(self._connection)
                     locked = self._connection.scalar(select(func.pg_try_advisory_lock(WRITER_LOCK)))
                     self._has_locked = bool(locked)
@@ -108,10 +108,10 @@ class ServerSession:
         with self._connection.begin():
             yield self._connection
 
-    def compare_clocks(self) -> None:
-        """Give way to a standby with a better clock."""
+    def compare_with_others(self, *, has_key: bool) -> None:
+        """Give way to a standby that is fitter."""
         with self._engines.translating_errors(), self.begin() as connection:
-            is_worse = self._has_worse_clock(connection)
+            is_worse = self._is_less_fit(connection, has_key=has_key)
         if is_worse:
             self.give_way()
 
@@ -131,18 +131,18 @@ class ServerSession:
                 )
         return connection
 
-    def _has_worse_clock(self, connection: Connection) -> bool:
-        """Whether this clock differs from the database's, and that of another coordinator does not.
+    def _is_less_fit(self, connection: Connection, *, has_key: bool) -> bool:
+        """Whether another coordinator is fit and this one is not: it lacks the log's key, or a right clock.
 
-        A coordinator names itself to PostgreSQL once its clock agrees, so that the others know.
+        A coordinator names itself to PostgreSQL while it is fit, so that the others know.
         """
         self._clock.compare_with_database(lambda: read_clock(connection))
-        is_near = self._clock.is_near_database
-        if connection.info.get(PROGRAM_NAME, False) != is_near:
-            name = f"{PROGRAM_NAME}{socket.gethostname()}"[:63] if is_near else ""
+        is_fit = has_key and self._clock.is_near_database
+        if connection.info.get(PROGRAM_NAME, False) != is_fit:
+            name = f"{PROGRAM_NAME}{socket.gethostname()}"[:63] if is_fit else ""
             connection.execute(select(func.set_config("application_name", name, False)))
-            connection.info[PROGRAM_NAME] = is_near
-        return not is_near and has_other_coordinator(connection)
+            connection.info[PROGRAM_NAME] = is_fit
+        return not is_fit and has_other_coordinator(connection)
 
     def _record_answer(self, *_: object) -> None:
         self._answered_at = elapsed_clock()

@@ -151,7 +151,8 @@ class Writer:
 
     def obstacles(self) -> list[ExplainedError]:
         """Return why no entry can be written now, apart from standing by or waiting for a first caller."""
-        return [*filter(None, [self._outage, self.find_reason_not_to_sign() if self.is_serving else None])]
+        reason = self.find_reason_not_to_sign() if self.is_serving else self._find_lack_of_key()
+        return [*filter(None, [self._outage, reason])]
 
     def find_reason_not_to_sign(self) -> ExplainedError | None:
         newest = None if self.head is None else self.head.state.ledger.at
@@ -159,8 +160,11 @@ class Writer:
 
     def _find_trouble_of_log(self) -> ExplainedError | None:
         """Return what only a recovery, its key, or the next log can end."""
+        return self._rewinds.refusal or self._find_lack_of_key()
+
+    def _find_lack_of_key(self) -> ExplainedError | None:
         head = self.head
-        return self._rewinds.refusal or (self.keys.find_refusal(head.state.policy.log) if head else None)
+        return self.keys.find_refusal(head.state.policy.log) if head else None
 
     def _serve(self) -> None:
         try:
@@ -186,7 +190,7 @@ class Writer:
     def _tick(self) -> None:
         if self.is_serving:
             try:
-                self._session.compare_clocks()
+                self._session.compare_with_others(has_key=self._find_lack_of_key() is None)
                 if self._outage is not None:
                     self.storage.engines.check_room()
                     self._commit(())
@@ -203,7 +207,7 @@ class Writer:
             _log.warning("the writer's session has ended: this coordinator stands by")
         self._has_taken_over = self._is_head_known = False
         try:
-            if self._session.is_writer or self._session.try_lock():
+            if self._session.is_writer or self._session.try_lock(has_key=self._find_lack_of_key() is None):
                 self._rewinds.mark.load()  # the last writer may have run in this folder
                 self._commit(())
                 self._has_taken_over = True

@@ -109,6 +109,21 @@ def test_a_session_that_locks_the_log_is_named(desk: Desk) -> None:
     desk.release()
 
 
+@on_postgresql
+def test_a_writer_that_lacks_the_logs_key_gives_way_to_a_standby_that_has_it(desk: Desk) -> None:
+    desk.stop()
+    with (
+        closing(Storage(desk.database, "acme")) as storage,
+        closing(Writer(storage, list, clock=LogClock())) as keyless,
+    ):
+        keyless.start()
+        assert keyless.is_serving
+        desk.writer = desk.start()
+        eventually(lambda: desk.writer.is_serving)
+        assert [each.code for each in keyless.obstacles()] == ["coordinator.log_key"]
+        desk.release()
+
+
 def test_a_standby_whose_clock_is_right_takes_over_from_a_writer_whose_clock_is_wrong(
     postgresql_url: str,
 ) -> None:
