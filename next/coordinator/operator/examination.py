@@ -88,10 +88,13 @@ def _try_address(address: str, tls: ServerTls) -> Diagnosis:
             context.wrap_socket(connected, server_hostname=host_of(address)) as secured,
         ):
             shown = secured.getpeercert(binary_form=True) or b""
+    except TimeoutError:
+        return warning(f"{address} does not answer in time", "Check the firewall, and run doctor there.")
     except (OSError, ValueError) as error:
         reason = visible(getattr(error, "strerror", None) or str(error))
         return warning(
-            f"{address} cannot be reached from here: {reason}", "Check its name, and the firewall."
+            f"{address} cannot be reached from here: {reason}",
+            "Check that it runs, its name, and the firewall.",
         )
     if tls.is_self_signed and shown != tls.der:
         next_step = "Let a proxy pass TLS through, and give each standby the same certificate."
@@ -115,6 +118,9 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         is_new_log = proposal.policy.log.origin != state.policy.log.origin
         says = f"A new {'log' if is_new_log else 'key for the log'} waits for {awaited}"
         yield warning(says, "They run", "quorumseal policy sign")
+        if proposal.policy.log.key not in settings.public_log_keys():
+            next_step = "Before they sign, copy it here, and add it to log_key in the settings."
+            yield warning("This folder lacks that new key", next_step)
     if standbys := [visible(each.machine) for each in coordinators if not each.writes]:
         yield fine(f"Standing by: {names_text(standbys)}")
 

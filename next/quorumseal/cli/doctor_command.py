@@ -108,7 +108,7 @@ def _draw(name: str, found: Sequence[Diagnosis]) -> None:
     for each in (*(each for each in found if each not in faults + warnings), *warnings, *reversed(faults)):
         screen.say(each.mark, each.says, indent=GAP)
         if each.command:
-            screen.command(f"{GAP}{GAP}{each.next_step.removesuffix('.')}:", each.command)
+            screen.command(f"{GAP}{GAP}{each.next_step.rstrip('.:')}:", each.command)
         elif each.next_step:
             screen.add(each.next_step, indent=GAP)
 

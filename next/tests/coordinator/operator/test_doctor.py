@@ -61,5 +61,19 @@ def test_an_address_that_does_not_lead_to_it_is_a_warning() -> None:
         assert complaints(ends=0) == ["127.0.0.1:1 cannot be reached from here: Connection refused"]
 
 
+def test_the_advice_before_a_command_ends_in_one_colon() -> None:
+    set_up()
+    (FOLDER / "coordinator.db").unlink()
+    assert "::" not in type_in("doctor", ends=3).out
+
+
+def test_a_folder_that_lacks_the_proposed_key_is_told_so_before_the_root_signs() -> None:
+    set_up_founded()
+    type_in("coordinator rotate-key")
+    assert "This folder lacks that new key" not in complaints(ends=3)
+    change_setting(settings().folder, "log_key", "log.key")
+    assert "This folder lacks that new key" in complaints(ends=3)
+
+
 def test_without_an_agent_or_a_coordinator_it_says_where_it_has_looked() -> None:
     assert f"nothing to examine in {FOLDER} or in" in type_in("doctor", ends=2).text
