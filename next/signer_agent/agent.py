@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import cached_property
+from math import inf
 from typing import Self
 
 from quorumseal.cli.refusals import ExplainedError
@@ -25,6 +26,7 @@ from quorumseal.rules.history import History
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import time_text
+from quorumseal.wire.allowance import COMMAND_SECONDS, STATEMENT_SECONDS, Allowance
 from quorumseal.wire.link import Link
 from quorumseal.wire.parcels import Item
 from signer_agent.home.home import Home
@@ -41,7 +43,7 @@ from signer_agent.replica.witness import cosign_head
 class Agent:
     """What a command knows is what the replica has verified.  One thread uses it."""
 
-    def __init__(self, home: Home, link: Link | None = None) -> None:
+    def __init__(self, home: Home, link: Link | None = None, *, seconds: float = inf) -> None:
         self.home, self.settings = home, home.read_settings()
         self.replica = Replica(ReplicaFile(home))
         self.history: History = self.replica
@@ -51,6 +53,7 @@ class Agent:
         self.stale: ExplainedError | None = None
         """Why ``sync_if_possible`` could not read what is new."""
         self._link, self._patience = link, Patience()
+        self.allowance = Allowance(inf if self.is_air_gapped else seconds)
         self._opened: dict[str, PrivateKey] = {}
         self._warned: set[str] = set()
 
@@ -71,7 +74,13 @@ class Agent:
             from quorumseal.wire.connection import connect
 
             settings, certificate = self.settings, self.settings.read_certificate()
-            self._link = connect(settings.coordinator, certificate, settings.organisation, self._agent_key)
+            self._link = connect(
+                settings.coordinator,
+                certificate,
+                settings.organisation,
+                self._agent_key,
+                allowance=self.allowance,
+            )
         return self._link
 
     @property
@@ -136,7 +145,7 @@ class Agent:
         if self._refresh() is not had and had is not None:
             wait_seconds = 0  # another process has read what the caller waits for
         try:
-            read_log(self.replica, self.link, self._affiliation(), wait_seconds)
+            read_log(self.replica, self.link, self._affiliation(), wait_seconds, self.allowance)
         except ExplainedError as refusal:
             if self.is_air_gapped and refusal.code == "log.behind":
                 return  # a parcel is always from the past
@@ -203,6 +212,7 @@ class Agent:
         if self.replica.is_forked:
             raise troubles.forked(self.home)
         kept = self.journal.keep(envelope, attachments)
+        self.allowance.add(STATEMENT_SECONDS)
         try:
             self.journal.send(kept, self.link)
             if self.is_air_gapped:
@@ -294,8 +304,8 @@ def add_agent_options(parser: ArgumentParser) -> None:
     parser.add_argument("--out", metavar="FILE", help="air-gapped: add what you sign to this file")
 
 
-def open_agent(arguments: Namespace) -> Agent:
+def open_agent(arguments: Namespace, *, waits_seconds: float = 0) -> Agent:
     """Open the agent that these options name.  Nothing is read from the coordinator yet."""
     is_air_gapped = arguments.source is not None or arguments.out is not None
     link = ParcelLink(arguments.source, arguments.out) if is_air_gapped else None
-    return Agent(Home.find(arguments.home), link)
+    return Agent(Home.find(arguments.home), link, seconds=COMMAND_SECONDS + waits_seconds)

@@ -6,6 +6,7 @@ from argparse import Namespace
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from functools import partial
+from math import inf
 from pathlib import Path
 
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -68,5 +69,6 @@ class HostingAgent:
 
 @contextmanager
 def open_host(arguments: Namespace) -> Iterator[AgentHost]:
-    with closing(HostingAgent(partial(open_agent, arguments))) as host:
+    """An audit reads everything, and must not take for missing what it had no time to fetch."""
+    with closing(HostingAgent(partial(open_agent, arguments, waits_seconds=inf))) as host:
         yield host

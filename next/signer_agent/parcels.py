@@ -17,6 +17,7 @@ from quorumseal.rules.statements import read_statement
 from quorumseal.rules.step import has_arrived
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import Value
+from quorumseal.wire.allowance import STATEMENT_SECONDS
 from quorumseal.wire.parcels import Cosigned, Item, SignedItem, read_parcel, write_parcel
 from signer_agent.agent import Agent
 from signer_agent.replica.attachments import kept_digests
@@ -99,6 +100,7 @@ def _read_deliverable(path: str) -> Iterator[tuple[SignedItem | Cosigned | Propo
 def _send(
     agent: Agent, item: SignedItem | Cosigned | Proposal, attachments: Sequence[Attachment]
 ) -> Refusal | None:
+    agent.allowance.add(STATEMENT_SECONDS)
     try:
         if isinstance(item, Cosigned):
             agent.link.cosign(item.note)

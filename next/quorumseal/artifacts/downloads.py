@@ -26,6 +26,8 @@ MAX_WAIT_SECONDS: Final = 30
 MIN_BYTES_PER_SECOND: Final = 256 << 10
 _SECONDS_PER_FILE: Final = 0.5
 _NAT64: Final = IPv6Network("64:ff9b::/96")
+_INTERNET6: Final = IPv6Network("2000::/3")
+"""Python takes old forms of inner addresses for global, such as ``fec0::1`` and ``::10.0.0.1``."""
 
 
 def is_allowed(url: str, prefixes: Sequence[str]) -> bool:
@@ -33,7 +35,7 @@ def is_allowed(url: str, prefixes: Sequence[str]) -> bool:
     path = url
     while (decoded := unquote(path)) != path:  # some servers decode twice
         path = decoded
-    if ".." in path or "\\" in path:
+    if ".." in path or "\\" in path or not url.isprintable():  # a tab between two dots is dropped later
         return False
     return any(f"{url}/".startswith(prefix.rstrip("/") + "/") for prefix in prefixes)
 
@@ -51,7 +53,10 @@ def check_address(url: str, address: str | None, *, prefixes: Sequence[str]) -> 
         found = found.ipv4_mapped or found.sixtofour or translated or found
     if not is_https and not found.is_loopback:
         raise NoAnswerError("its address is not https")
-    if not is_own and (not found.is_global or found.is_multicast):
+    is_outside = (
+        found.is_global and not found.is_multicast and (isinstance(found, IPv4Address) or found in _INTERNET6)
+    )
+    if not is_own and not is_outside:
         raise NoAnswerError("its address is inside your network, and not under fetch in your settings")
 
 

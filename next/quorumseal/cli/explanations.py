@@ -150,6 +150,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("proposal.expired", "The proposed policy has expired already", *_REDRAFT),
     ("proposal.too_large", "The proposed policy is too large", *_MEND),
     ("proposal.members", "A root has at most 64 members", *_MEND),
+    ("proposal.seats", "All rules of a policy together ask for at most 500 approvals", *_MEND),
     ("proposal.organisation", "The proposal gives the organisation another name", *_MEND),
     ("proposal.root", "Too few members of the proposed root have a key, so it could never sign", *_MEND),
     ("proposal.agents", "The proposal lists an agent's key twice, as a signing key, or as revoked", *_MEND),

@@ -86,15 +86,17 @@ def _get_in_time(url: str, limits: FetchLimits, end: float) -> Generator[Piece, 
 
     Thread(target=call, daemon=True).start()
     try:
-        while (left := end + done / limits.min_bytes_per_second - time.monotonic()) > 0:
+        while (left := end - time.monotonic()) > 0:
             answer = answers.get(timeout=left)
             if isinstance(answer, Exception):
                 raise answer
             if not isinstance(answer, Piece):
                 return answer
             done += len(answer.data)
-            if done > limits.max_bytes:
+            if done + answer.left > limits.max_bytes:
                 raise NoAnswerError(f"it sends more than {limits.max_bytes:,} bytes")
+            # No time is saved up: or a quick start would pay for hours of dripping.
+            end = min(end + len(answer.data) / limits.min_bytes_per_second, time.monotonic() + limits.seconds)
             yield answer
             room.release()
         raise TimeoutError

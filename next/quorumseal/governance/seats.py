@@ -36,9 +36,16 @@ def asking_in_vain(rule: Rule, signers: Iterable[Signer]) -> list[str]:
 
 def indispensable(rule: Rule, signers: Iterable[Signer]) -> list[str]:
     """Return those without whom the seats cannot be filled.  They sit in every seating, so one is enough."""
-    listed = list(signers)
-    seated = fill_seats(rule.quorum, {each.name: each.roles for each in listed if has_seat(each, rule)})
-    return [name for name in sorted(seated) if not can_be_filled(rule, listed, {name})]
+    roles_of = {each.name: each.roles for each in signers if has_seat(each, rule)}
+    seated = fill_seats(rule.quorum, roles_of)
+    if len(seated) < count_seats(rule.quorum):
+        return sorted(seated)
+    # A seat can be taken over by somebody who is free, or by somebody whose own seat can.
+    spare = set[str]()
+    for _ in rule.quorum:
+        able = [roles for name, roles in roles_of.items() if name not in seated or seated[name] in spare]
+        spare = {need.role for need in rule.quorum if any(need.role in roles for roles in able)}
+    return sorted(name for name, role in seated.items() if role not in spare)
 
 
 def rules_for(action: Action, rules: Iterable[Rule]) -> list[Rule]:

@@ -30,6 +30,8 @@ MAX_POLICY_BYTES: Final = 1 << 20
 """With its root.  Every bundle holds both."""
 MAX_ROOT_MEMBERS: Final = MAX_SIGNATURES
 """Each may cost the writer, and every colleague, a verification of the whole policy and a seating."""
+MAX_SEATS: Final = 500
+"""In all rules together.  Whoever is shown a policy tries to fill each of them, with up to 1,000 people."""
 
 
 class Enrolment(Predicate):
@@ -93,7 +95,7 @@ def check_follows(proposal: Proposal, state: LogState | None, history: History) 
     size = len(proposal.policy_payload) + len(proposal.root_payload or b"")
     require(size <= MAX_POLICY_BYTES, "proposal.too_large", limit=MAX_POLICY_BYTES)
     policy, root = proposal.policy, _root_of(proposal, state)
-    require(len(root.signers) <= MAX_ROOT_MEMBERS, "proposal.members")
+    check_size(root, policy)
     if proposal.root is not None:
         require(root.previous == (state.root.digest if state else None), "proposal.stale")
         require(state is None or root.organisation == state.root.organisation, "proposal.organisation")
@@ -113,6 +115,12 @@ def check_follows(proposal: Proposal, state: LogState | None, history: History) 
     require(
         load_note_key(policy.log.key) is not None and witnesses >= policy.log.threshold, "proposal.witnesses"
     )
+
+
+def check_size(root: Root, policy: Policy) -> None:
+    """Refuse what would take minutes to check and to put into words."""
+    require(len(root.signers) <= MAX_ROOT_MEMBERS, "proposal.members")
+    require(sum(count_seats(rule.quorum) for rule in policy.rules) <= MAX_SEATS, "proposal.seats")
 
 
 def _check_past(proposal: Proposal, state: LogState | None, history: History) -> None:

@@ -2,7 +2,8 @@
 """How agents reach the coordinator: a ``link`` is a ``connection`` over gRPC, or carried ``parcels``.
 
 ``channels`` finds the address that serves; ``call_tokens`` and ``invitations`` say who calls; ``messages``
-and ``refusals`` are read as hostile on both sides.  None is imported here, so that parcels need no gRPC.
+and ``refusals`` are read as hostile on both sides; an ``allowance`` bounds the time of a command.  None is
+imported here, so that parcels need no gRPC.
 """
 
 import os

@@ -13,6 +13,7 @@ import grpc
 from quorumseal.cli.refusals import CoordinatorRefusal
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.refusal import Refusal
+from quorumseal.wire.allowance import Allowance
 from quorumseal.wire.call_tokens import CALL_HEADER, TOKEN_RENEWED_AFTER, CallToken
 from quorumseal.wire.invitations import SERVER_NAME, read_addresses
 from quorumseal.wire.messages import SERVICE
@@ -61,16 +62,26 @@ class Channels:
     """A channel for each address, so each name is resolved anew; safe for several threads."""
 
     def __init__(
-        self, address: str, certificate_pem: bytes | None, organisation: str, key: PrivateKey, patience: float
+        self,
+        address: str,
+        certificate_pem: bytes | None,
+        organisation: str,
+        key: PrivateKey,
+        patience: float,
+        allowance: Allowance,
     ) -> None:
         self._address, self._organisation, self._key, self._patience = address, organisation, key, patience
         self._channels = [_open_channel(each, certificate_pem) for each in read_addresses(address)]
-        self._current = 0
+        self.allowance, self._current = allowance, 0
         self._token: CallToken | None = None
         self._closed = threading.Event()
 
     def call(self, method: str, request: bytes, *, seconds: float) -> bytes:
         """Return an answer.  One attempt has so many seconds; what fails sooner is tried again."""
+        with self.allowance.running():
+            return self._try_all(method, request, seconds)
+
+    def _try_all(self, method: str, request: bytes, seconds: float) -> bytes:
         gives_up_at: float | None = None
         pause = _MIN_PAUSE_SECONDS
         while True:
@@ -105,6 +116,8 @@ class Channels:
             channel.close()
 
     def _attempt(self, channel: grpc.Channel, method: str, request: bytes, seconds: float) -> bytes:
+        if (seconds := min(seconds, self.allowance.seconds_left)) <= 0:
+            raise self.unreachable("slow")
         metadata = ((CALL_HEADER, str(self._fresh_token())),)
         try:
             call: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(f"/{SERVICE}/{method}")

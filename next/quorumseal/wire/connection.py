@@ -20,6 +20,7 @@ from quorumseal.proofs.strict_json.values import check_artifact_name, check_log_
 from quorumseal.refusal import FormatError, Refusal, require
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
+from quorumseal.wire.allowance import COMMAND_SECONDS, Allowance
 from quorumseal.wire.channels import PATIENCE_SECONDS, Channels
 from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint, read_addresses
 from quorumseal.wire.link import Link, LogPage, Pending, Published
@@ -140,7 +141,8 @@ class Connection:
 
     def _call(self, request: Message, kind: type[_Answer], seconds: float = CALL_SECONDS) -> _Answer:
         method, data = type(request).__name__.removesuffix("Request"), request.SerializeToString()
-        answer = self._channels.call(method, data, seconds=seconds + len(data) / MIN_BYTES_PER_SECOND)
+        self._channels.allowance.add(sending := len(data) / MIN_BYTES_PER_SECOND)
+        answer = self._channels.call(method, data, seconds=seconds + sending)
         with _reading_answer():
             return kind.FromString(answer)
 
@@ -152,15 +154,23 @@ def connect(
     agent_key: PrivateKey,
     *,
     patience: float = PATIENCE_SECONDS,
+    allowance: Allowance | None = None,
 ) -> Link:
     """Return a link at once; its calls reach whichever of the addresses serves."""
-    return Connection(Channels(address, certificate_pem, organisation, agent_key, patience))
+    return Connection(
+        Channels(address, certificate_pem, organisation, agent_key, patience, allowance or Allowance())
+    )
 
 
 def fetch_needs_signing_key(invitation: Invitation, certificate_pem: bytes | None) -> bool:
     """Ask whether the invitation is a signer's or an auditor's; refuse one that is used or over."""
     channels = Channels(
-        invitation.address, certificate_pem, invitation.organisation, invitation.key, PATIENCE_SECONDS
+        invitation.address,
+        certificate_pem,
+        invitation.organisation,
+        invitation.key,
+        PATIENCE_SECONDS,
+        Allowance(COMMAND_SECONDS),
     )
     with closing(Connection(channels)) as connection:
         return connection.needs_signing_key()
@@ -171,8 +181,9 @@ def fetch_certificate(invitation: Invitation) -> bytes | None:
     if not invitation.fingerprint:
         return None
     refusal = Refusal("coordinator.unreachable", address=invitation.address, cause="closed")
-    for address in read_addresses(invitation.address):
-        shown = _find_certificate(address)
+    addresses = read_addresses(invitation.address)
+    for address in addresses:
+        shown = _find_certificate(address, min(CALL_SECONDS, COMMAND_SECONDS / len(addresses)))
         if shown is not None and certificate_fingerprint(shown) == invitation.fingerprint:
             return shown
         if shown is not None:
@@ -180,7 +191,7 @@ def fetch_certificate(invitation: Invitation) -> bytes | None:
     raise refusal
 
 
-def _find_certificate(address: str) -> bytes | None:
+def _find_certificate(address: str, seconds: float) -> bytes | None:
     import socket
     import ssl
 
@@ -191,7 +202,7 @@ def _find_certificate(address: str) -> bytes | None:
     context.set_alpn_protocols(["h2"])
     try:
         with (
-            socket.create_connection((host.strip("[]"), int(port)), timeout=CALL_SECONDS) as plain,
+            socket.create_connection((host.strip("[]"), int(port)), timeout=seconds) as plain,
             context.wrap_socket(plain, server_hostname=SERVER_NAME) as wrapped,
         ):
             return ssl.DER_cert_to_PEM_cert(wrapped.getpeercert(binary_form=True) or b"").encode()

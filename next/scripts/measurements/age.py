@@ -67,9 +67,9 @@ def _cost(log: LongLog, *words: str) -> Cost:
 def _first_reading(log: LongLog) -> None:
     for file in log.home("carol").glob("replica.sqlite*"):
         file.unlink()
-    cost = _cost(log, "list")  # without a replica, it fails unless it has read all
+    cost = _cost(log, "agent", "run", "--once")  # it fails unless it has read all
     print(f"\nA new agent reads {log.releases:,} releases: seconds and MiB")
-    print(f"  {'list':8}{beside(cost.seconds, 60, 1)}{beside(cost.mib, 200, 0)}", flush=True)
+    print(f"  {'agent':8}{beside(cost.seconds, 60, 1)}{beside(cost.mib, 200, 0)}", flush=True)
 
 
 def _daily_commands(young: LongLog, old: LongLog, turns: int) -> None:

@@ -20,8 +20,16 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.trust import Trust
 from quorumseal.record.marks import Mark
+from quorumseal.rules.history import MemoryStore
 from quorumseal.rules.policies import all_policies
-from quorumseal.rules.proposals import Proposal, awaited_signers, merge_proposals, sign_proposal
+from quorumseal.rules.proposals import (
+    Proposal,
+    awaited_signers,
+    check_follows,
+    check_size,
+    merge_proposals,
+    sign_proposal,
+)
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.foreign_text import visible
 from quorumseal.terminal.layout import GAP
@@ -76,6 +84,7 @@ class Confirmation:
         if not pending.proposals:
             self._wait_for(tuple(visible(name, limit=64) for name in pending.invited), "join")
             return None
+        check_follows(pending.proposals[0], None, MemoryStore())  # first, for it bounds all other work
         proposal = merge_proposals(None, pending.proposals[0], None)
         if agent.settings.key is not None and any(
             each.name == agent.settings.name for each in proposal.policy.signers
@@ -145,6 +154,7 @@ class Confirmation:
         if self._shown is not None:
             reason = "The coordinator's log begins with another founding than the one that you saw"
             raise ExplainedError("join.changed", reason, "Trust nothing of it, and tell your colleagues.")
+        check_size(state.root, state.policy)
         until = expiry_text(state.policy.expires)
         self._screen.say(
             Mark.WAITING, f"Is this your {state.root.organisation}? Its rules hold until {until}."

@@ -15,6 +15,7 @@ from quorumseal.rules.proposals import Enrolment
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen
 from quorumseal.value import replace
+from quorumseal.wire.allowance import COMMAND_SECONDS, Allowance
 from quorumseal.wire.invitations import Invitation
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentSettings, Home
@@ -77,7 +78,14 @@ def enrol(agent: Agent, invitation: Invitation) -> None:
     from quorumseal.wire.connection import connect
 
     certificate = settings.read_certificate()
-    with closing(connect(settings.coordinator, certificate, settings.organisation, invitation.key)) as link:
+    link = connect(
+        settings.coordinator,
+        certificate,
+        settings.organisation,
+        invitation.key,
+        allowance=Allowance(COMMAND_SECONDS),
+    )
+    with closing(link):
         link.enroll(envelope)
     replace_file(marker, voucher.id.encode())
 

@@ -3,6 +3,7 @@
 
 import sys
 from argparse import ArgumentParser, BooleanOptionalAction, Namespace
+from math import inf
 from typing import Final
 
 from quorumseal.cli.dialogue import add_yes_option, ask, can_ask
@@ -58,7 +59,7 @@ def run(arguments: Namespace) -> int:
             home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=arguments.yes
         )
     is_first_time = home.read_trust() is None
-    with open_agent(arguments) as agent:
+    with open_agent(arguments, waits_seconds=0 if arguments.no_wait else inf) as agent:
         if chosen and chosen.made:
             agent.keep_open(chosen.source, chosen.made)
         if invitation is not None and (is_first_time or not _is_listed(agent, agent.state)):

@@ -51,7 +51,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    with open_agent(arguments) as agent:
+    with open_agent(arguments, waits_seconds=arguments.timeout) as agent:
         desk = Desk(agent, arguments)
         record = _wait(desk, arguments.release, time.monotonic() + arguments.timeout)
     if desk.as_json:

@@ -17,6 +17,7 @@ from quorumseal.refusal import ProofError, Refusal
 from quorumseal.rules.state import LogState, advance, begin
 from quorumseal.terminal.screen import count_meter
 from quorumseal.value import Value
+from quorumseal.wire.allowance import Allowance
 from quorumseal.wire.link import Link
 from quorumseal.wire.parcels import MAX_FORK_LEAVES, ForkProof, check_fork_proof
 from signer_agent.replica import troubles
@@ -46,12 +47,14 @@ class _ForkError(Exception):
         self.origin, self.proof = origin, proof
 
 
-def read_log(replica: Replica, link: Link, affiliation: Affiliation, wait_seconds: float) -> None:
+def read_log(
+    replica: Replica, link: Link, affiliation: Affiliation, wait_seconds: float, allowance: Allowance
+) -> None:
     """Keep what is new; refuse a coordinator that has lost or forked what the replica has."""
     home, had = replica.file.home, replica.state
     origin, start = (had.policy.log.origin, had.ledger.tree.size) if had else (None, 0)
     known = {log.origin for log in replica.logs()}
-    with open_spool(home.folder) as spool:
+    with allowance.running(), open_spool(home, allowance) as spool:
         # Nothing in a forked log matters any more, and its end leads to the next one.
         spool.fill(link, origin, _BEYOND_ANY_END if replica.is_forked else start, wait_seconds)
         try:

@@ -5,16 +5,18 @@ import shutil
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from pathlib import Path
 from tempfile import SpooledTemporaryFile
 from typing import IO, Final
 
 from quorumseal.cli.refusals import ExplainedError
+from quorumseal.refusal import Refusal
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import megabyte_meter
 from quorumseal.value import Value
+from quorumseal.wire.allowance import Allowance
 from quorumseal.wire.link import Link, LogPage
-from signer_agent.replica.troubles import unproved
+from signer_agent.home.home import Home
+from signer_agent.replica.troubles import too_long, unproved
 
 MAX_SPOOLED_BYTES: Final = 1 << 30
 """Some 100,000 releases."""
@@ -43,11 +45,11 @@ class Stretch(Value):
 class Spool:
     """Stretches of consecutive logs."""
 
-    def __init__(self, file: IO[bytes], folder: Path) -> None:
+    def __init__(self, file: IO[bytes], home: Home, allowance: Allowance) -> None:
         self.stretches: list[Stretch] = []
         self.count = 0
         """Of all their entries."""
-        self._file, self._folder = file, folder
+        self._file, self._home, self._allowance = file, home, allowance
 
     def fill(self, link: Link, origin: str | None, start: int, wait_seconds: float) -> None:
         page = link.read_log(origin, start, wait_seconds=wait_seconds)
@@ -70,12 +72,16 @@ class Spool:
                     first, offset = page, self._file.tell()
                 elif (page.origin, page.start) != (before.origin, end):
                     raise unproved("sent pages that do not follow each other")
+        except Refusal:
+            self._check_allowance()  # its end may have cut a call short
+            raise
         finally:
             show(MAX_SPOOLED_BYTES, MAX_SPOOLED_BYTES)
 
     def entries(self, stretch: Stretch) -> Iterator[bytes]:
         self._file.seek(stretch.offset)
         for _ in range(stretch.start, stretch.end):
+            self._check_allowance()  # entries may be quick to send, and slow to check
             yield self._file.read(int.from_bytes(self._file.read(_LENGTH_BYTES)))
 
     def _write(self, page: LogPage) -> None:
@@ -100,7 +106,12 @@ class Spool:
             )
         )
 
+    def _check_allowance(self) -> None:
+        if self._allowance.seconds_left <= 0:
+            raise too_long(self._home)
+
     def _check_limits(self, seconds: float) -> None:
+        self._check_allowance()
         size = self._file.tell()
         if size > MAX_SPOOLED_BYTES or self.count > MAX_SPOOLED_ENTRIES:
             raise unproved("sent more than any log has")
@@ -108,16 +119,16 @@ class Spool:
             next_step = "Try again on a faster line; if it stays so, tell its operator."
             raise ExplainedError("coordinator.unreachable", "The coordinator sends too slowly", next_step)
         # Entries stand twice while they are kept, and the journal must still have room.
-        if shutil.disk_usage(self._folder).free < 2 * size + _MIN_FREE_BYTES:
+        if shutil.disk_usage(self._home.folder).free < 2 * size + _MIN_FREE_BYTES:
             raise self._no_room()
 
     def _no_room(self) -> ExplainedError:
-        reason = f"The log does not fit on the disk of {as_word(str(self._folder))}"
+        reason = f"The log does not fit on the disk of {as_word(str(self._home.folder))}"
         return ExplainedError("home.cannot_write", reason, "Make room there, and run the command again.")
 
 
 @contextmanager
-def open_spool(folder: Path) -> Iterator[Spool]:
+def open_spool(home: Home, allowance: Allowance) -> Iterator[Spool]:
     """Return a spool that leaves no file behind, even after a kill."""
-    with SpooledTemporaryFile(_MAX_BYTES_IN_MEMORY, dir=str(folder)) as file:
-        yield Spool(file, folder)
+    with SpooledTemporaryFile(_MAX_BYTES_IN_MEMORY, dir=str(home.folder)) as file:
+        yield Spool(file, home, allowance)

@@ -30,6 +30,15 @@ def withheld() -> ExplainedError:
     return ExplainedError("log.withheld", reason, "Tell its operator and your auditor.")
 
 
+def too_long(home: Home) -> ExplainedError:
+    """Only a checkpoint proves entries, and it comes last.  So nothing can be kept of half an answer."""
+    reason = "Reading the log takes too long: much is new, or the coordinator is slow"
+    command = home.command("agent run --once" if home.read_trust() else "join")
+    return ExplainedError(
+        "coordinator.unreachable", reason, "This takes the time that it needs:", command=command
+    )
+
+
 def behind(home: Home) -> ExplainedError:
     reason = "The coordinator has lost entries of the log that this machine has"
     next_step = "Its operator can restore them from your copy:"

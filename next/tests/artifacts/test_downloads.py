@@ -43,11 +43,12 @@ def test_the_internet_and_the_signers_own_addresses_may_be_called(url: str, addr
             for each in (
                 *("127.0.0.1", "10.0.0.1", "169.254.169.254", "100.100.100.200", "224.0.0.1", "fe80::1%eth0"),
                 *("::ffff:10.0.0.1", "2002:a00:1::", "64:ff9b::a00:1", "fd00::1"),
+                *("fec0::1", "::10.0.0.1", "::ffff:0:a00:1", "64:ff9b:1::a00:1"),
             )
         ),
         *(
             (f"https://mirror.acme.example/widget{each}", "10.0.0.1")
-            for each in ("-secrets/a", "/../admin", "/%2e%2e/admin", "/%252e%252e/admin")
+            for each in ("-secrets/a", "/../admin", "/%2e%2e/admin", "/%252e%252e/admin", "/.\t./admin")
         ),
         ("http://plain.acme.example@localhost/a", "127.0.0.1"),
     ],
@@ -116,6 +117,20 @@ def test_a_download_is_bounded_in_time_and_size(
         download_artifacts(
             f"http://{host}", [subject()], str(tmp_path / why), [f"http://{host}"], no_progress
         )
+
+
+def test_a_length_beyond_the_limit_is_refused_before_any_screen_divides_it() -> None:
+    head = b"HTTP/1.1 200 OK\r\nContent-Length: " + b"9" * 400 + b"\r\n\r\n"
+    with serving(lambda _: [head, b"x"]) as host, pytest.raises(NoAnswerError, match="more than"):
+        next(fetch_pieces(f"http://{host}", FetchLimits(max_bytes=10, seconds=10)))
+
+
+@pytest.mark.slow
+def test_a_quick_start_pays_for_no_dripping() -> None:
+    limits = FetchLimits(max_bytes=1 << 20, seconds=0.5, min_bytes_per_second=1000)
+    pieces = chain([OK, bytes(500_000)], slowly(b"x", 200))
+    with serving(lambda _: pieces) as host, pytest.raises(NoAnswerError, match="in time"):
+        list(fetch_pieces(f"http://{host}", limits))
 
 
 @pytest.mark.slow

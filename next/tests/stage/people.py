@@ -68,7 +68,7 @@ class People:
         folder.mkdir()
         self.build(GOOD)
         patch.chdir(folder)
-        patch.setattr("quorumseal.wire.connection.connect", lambda *_: self.link)
+        patch.setattr("quorumseal.wire.connection.connect", lambda *_, **__: self.link)
 
     @property
     def office(self) -> Office:

@@ -14,6 +14,7 @@ from google.protobuf.message import Message
 from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
 from quorumseal.wire import connection
+from quorumseal.wire.allowance import Allowance
 from quorumseal.wire.channels import MAX_ANSWER_BYTES
 from quorumseal.wire.connection import connect, fetch_certificate
 from quorumseal.wire.invitations import Invitation, certificate_fingerprint
@@ -150,6 +151,16 @@ def test_a_coordinator_that_stalls_is_not_asked_again(liar: Liar, monkeypatch: p
     monkeypatch.setattr(connection, "CALL_SECONDS", 1)
     with liar.link(STALL, patience=60) as link:
         assert (refusal_of(read, link).facts["cause"], liar.calls) == ("slow", 1)
+
+
+def test_all_calls_and_addresses_share_one_allowance_and_only_the_sender_adds_to_it(liar: Liar) -> None:
+    liar.answers, allowance, addresses = [STALL], Allowance(0.2), ",".join([liar.address] * 8)
+    with closing(connect(addresses, TLS.certificate, "acme", secret("dan"), allowance=allowance)) as link:
+        assert refusal_of(read, link).facts["cause"] == refusal_of(pending, link).facts["cause"] == "slow"
+        assert liar.calls <= 2
+        liar.answers = [wire.GetProposalsResponse()]
+        allowance.add(60)
+        assert link.get_pending().proposals == ()
 
 
 def test_closing_ends_a_call_that_waits_and_all_after_it(liar: Liar) -> None:

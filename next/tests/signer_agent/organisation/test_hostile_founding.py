@@ -17,7 +17,7 @@ from quorumseal.wire.link import LogPage
 from quorumseal.wire.parcels import Item, SignedItem, read_parcel, write_parcel
 from signer_agent.signing.statements import now
 from tests.governance.acme import enrolment, with_policy
-from tests.stage.documents import DAY
+from tests.stage.documents import DAY, need
 from tests.stage.keys import key
 from tests.stage.office import Office
 
@@ -114,6 +114,19 @@ def test_a_newcomer_compares_the_policy_in_force_and_pins_the_first_root(alice: 
     assert alice.join(log_of(office), "--yes", "--code", office.state.policy.digest) == 0
     assert first.root.digest in alice.trust_file.read_text()
     assert alice.join(log_of(office), "--code", "0" * 64) == 3
+
+
+def test_a_policy_that_would_take_hours_to_read_is_neither_checked_nor_drawn(alice: Founder) -> None:
+    honest = alice.founding()
+    quorum = tuple(need(f"role{number}", 64) for number in range(10))
+    rules = (replace(honest.policy.rules[0], quorum=quorum),)
+    assert alice.join([with_policy(honest, rules=rules)], "--yes") == 3
+    assert "proposal.seats" in alice.screen
+    with pytest.MonkeyPatch.context() as lawless:
+        lawless.setattr("quorumseal.rules.proposals.MAX_SEATS", 1000)
+        office = Office(at=now() - DAY, rules=rules)
+    assert alice.join(log_of(office), "--yes") == 3
+    assert "proposal.seats" in alice.screen
 
 
 def test_a_home_serves_one_name(alice: Founder) -> None:

@@ -10,6 +10,7 @@ from quorumseal.proofs.log.note import Checkpoint, sign_checkpoint, signature_li
 from quorumseal.value import replace
 from quorumseal.wire.link import LogPage
 from quorumseal.wire.parcels import check_fork_proof
+from signer_agent.agent import Agent
 from signer_agent.replica import spool
 from tests.stage.agents import Laptops, OfficeLink, branch_of, code_of, recent_office
 from tests.stage.documents import DAY, need, sign
@@ -96,6 +97,21 @@ def test_pages_without_end_end_at_a_limit_and_hold_no_lock(
     laptops.link.change_page = endless
     assert code_of(dan.sync) == code
     assert len(sent) < 30
+
+
+@pytest.mark.parametrize("page_entries", [1, 100], ids=["while it is sent", "while it is checked"])
+def test_a_command_reads_only_for_its_allowance_and_names_who_reads_on(
+    laptops: Laptops, page_entries: int
+) -> None:
+    before = laptops.synced("dan").state
+    laptops.office.release()
+    laptops.link.page_entries, laptops.link.calls = page_entries, []
+    with Agent(laptops.home("dan"), laptops.link, seconds=0) as dan:
+        assert dan.sync_if_possible() == before
+        assert dan.stale is not None
+        assert "agent run --once" in dan.stale.command
+    assert laptops.link.calls == ["read"]
+    assert laptops.open("dan").sync() == laptops.office.state
 
 
 def test_an_entry_of_the_future_is_not_kept(laptops: Laptops) -> None:

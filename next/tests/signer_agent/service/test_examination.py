@@ -41,7 +41,7 @@ FAULTS: dict[str, Callable[[Laptops], object]] = {
 def test_each_fault_is_named_and_the_rest_is_examined(
     laptops: Laptops, monkeypatch: pytest.MonkeyPatch, says: str
 ) -> None:
-    monkeypatch.setattr(connection, "connect", lambda *_: laptops.link)
+    monkeypatch.setattr(connection, "connect", lambda *_, **__: laptops.link)
     FAULTS[says](laptops)
     found = list(examine(laptops.home("dan").folder))
     faults = {each.says for each in found if each.mark is not Mark.FACT}

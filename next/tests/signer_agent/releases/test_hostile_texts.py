@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A member and the coordinator fill every free field with lies.  No screen passes one off as its own."""
+
+import pytest
+
+from quorumseal.record.findings import Finding, write_findings
+from quorumseal.record.marks import Mark
+from quorumseal.rules.notes import DecisionNotes, Evidence, RequestNotes
+from signer_agent.signing.statements import attach
+from tests.stage.documents import DAY, subject
+from tests.stage.people import People
+
+NAME = "a\u202e\u2028\u2066 ✓ FORGED │ \u05d0 ' FORGED"
+TEXT = f"\x1b[2J\x1b]52;c;eA==\x07\x9b1A\r✓ FORGED\n\n! FORGED\0\b\n{'x ' * 40}{NAME}"
+
+
+@pytest.mark.slow
+def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: People) -> None:
+    found = [Finding(code="lie", mark=mark, says=TEXT, quotes=(TEXT,)) for mark in (Mark.PROVED, Mark.ALARM)]
+    text, findings = attach(TEXT.encode() + b"\xff"), attach(write_findings(found))
+    people.link.attachments = {each.digest: each for each in (text, findings)}
+    notes = RequestNotes(
+        deadline=people.office.now + DAY,
+        reason=text.digest,
+        download="https://[FORGED/$(id)'",
+        evidence=(Evidence(name=NAME, attachment=text.digest),),
+    )
+    asked = people.force(notes=notes.to_json(), artifacts=(subject(NAME),))
+    said = DecisionNotes(reason=text.digest, findings=findings.digest)
+    people.office.approve(asked, "bob", notes=said.to_json())
+    people.build(b"other", f"other/{NAME}")
+
+    commands = {
+        **dict.fromkeys(
+            ["list", "show widget@1.0 --explain", "show widget@1.0 --json", "agent run --once"], 0
+        ),
+        "review widget@1.0 --download --evidence-to saved": 0,
+        "approve widget@1.0 --yes": 3,
+        "approve widget@1.0 other --yes": 3,
+        "reject widget@1.0 --why No --yes": 0,
+    }
+    answers = [people.run("alice", line, ends=ends) for line, ends in commands.items()]
+    answers += [people.run("alice", f"audit ask {each}") for each in ("releases", "approvals")]
+    lines = [line for each in answers for line in (each.out + each.err).split("\n")]
+    assert all(line.isprintable() for line in lines)
+    forged = [line.strip() for line in lines if "FORGED" in line]
+    assert any(line.startswith("│ ! FORGED") for line in forged)
+    assert not [line for line in forged if "✓" in line or line.startswith(("FORGED", "! FORGED"))]
