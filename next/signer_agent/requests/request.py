@@ -10,7 +10,6 @@ from quorumseal.value import replace
 from signer_agent.agent import Agent, add_agent_options
 from signer_agent.releases.desk import Desk
 from signer_agent.releases.release_argument import subject_words
-from signer_agent.replica.troubles import withheld
 from signer_agent.requests.deadlines import add_deadline_option
 from signer_agent.requests.drafts import Draft, Wish, draft_request, find_same_request
 from signer_agent.requests.request_screen import draw_request
@@ -56,7 +55,10 @@ def ask_for(desk: Desk, wish: Wish, files: Files, consent: Consent, folder: str,
     if earlier is None:
         check_draft(agent, request)
     elif not agent.is_air_gapped and earlier.digest not in agent.state.open:
-        raise withheld()
+        # Only the answer to sending it shows whether the coordinator withholds it, or never took it.
+        for kept in agent.journal.unarrived():
+            if kept.statement == earlier:
+                agent.send(kept.envelope, ())
     approves = not only_ask and counts_as_requester(agent, request) and not approved_roles(agent, request)
     if earlier is not None and not approves:
         return desk.conclude(

@@ -45,6 +45,15 @@ def test_run_again_after_an_interruption_it_doubles_nothing(people: People, lost
     assert (len(people.cases()), people.signers()) == (1, ["alice"])
 
 
+def test_a_coordinator_that_never_took_a_request_is_not_accused_of_withholding_it(people: People) -> None:
+    def lose(_: Envelope) -> None:
+        raise Refusal("coordinator.unreachable", address="acme.example:7443", cause="closed")
+
+    people.link.take = lose
+    for _ in range(2):
+        assert people.run("rita", f"{START} --yes", ends=7).code == "coordinator.unreachable"
+
+
 @COUNTS
 def test_an_air_gapped_requester_who_runs_it_twice_sends_each_statement_once(people: People) -> None:
     people.run("bob", "fetch --log log.parcel")
