@@ -11,6 +11,7 @@ from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record, State
 from quorumseal.record.requests import RequestRecord, RoleRecord, SeatedApproval
 from quorumseal.record.timeline import REPORTED
+from quorumseal.rules.cases import Ending
 from quorumseal.terminal.findings_screen import draw_findings as draw_findings
 from quorumseal.terminal.findings_screen import draw_shared_findings
 from quorumseal.terminal.foreign_text import as_word
@@ -118,8 +119,10 @@ def draw_seats(screen: Screen, request: RequestRecord, viewer: Viewer, *, with_r
         f"Approvals{'' if kind == 'release' else f' of the {kind}'}, {needed - request.missing} of {needed}"
     )
     width = max(len(each.role) for each in request.seats)
+    # What is committed had its quorum, so only a revoked key leaves one of its seats empty.
+    empty = "the key that approved it is revoked" if request.ending is Ending.COMMITTED else "nobody"
     for role in request.seats:
-        words = "; ".join(_seat_words(role, viewer)) or "nobody"
+        words = "; ".join(_seat_words(role, viewer)) or empty
         screen.item(role.role.ljust(width), words, mark=_seat_mark(role, request))
         for each in role.signed if with_reasons else ():
             if each.wrote is not None:

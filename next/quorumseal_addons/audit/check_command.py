@@ -10,6 +10,7 @@ from quorumseal.cli.refusals import Exit
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.words import names_text
 from quorumseal_addons.audit.answers.summary import find_gaps, summarise, summary_json
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.examination.comparison import judge_forks
@@ -40,7 +41,7 @@ def run(arguments: Namespace) -> int:
     source = Source.of(arguments)
     with open_audit(source, arguments) as audit:
         defects = _check_pack(audit, source.copy) if source.copy and source.is_pack else None
-        compare_with(audit, arguments.against)
+        agree = compare_with(audit, arguments.against)
         summary = summarise(audit)
         code = Exit.CANNOT_TELL if find_gaps(audit) else Exit.DONE
         code = Exit.REFUSED if defects or summary.count else code
@@ -54,6 +55,9 @@ def run(arguments: Namespace) -> int:
         draw_reach(screen, audit, at=datetime.now(UTC))
     if defects == []:
         screen.say(Mark.PROVED, "Every file of the pack follows from its log")
+    if agree:
+        others = names_text(map(as_word, arguments.against))
+        screen.say(Mark.PROVED, f"Nothing in {others} contradicts this log")
     draw_limits(screen)
     screen.line()
     if audit.forks:

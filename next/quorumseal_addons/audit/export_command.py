@@ -96,12 +96,22 @@ def _stream(source: Source, arguments: Namespace) -> int:
         with open_host(arguments) as host:
             follow_log(host, position)
     elif source.copy is None:
-        with open_host(arguments) as host, host.log() as (_, history):
+        with open_host(arguments) as host, host.log() as (state, history):
+            _check_position(position, state.size)
             write_entries(host.entries(position), position, history)
     else:
         with open_audit(source, arguments) as audit:
+            _check_position(position, audit.state.size)
             write_entries(audit.store.entries(position, audit.state.size), position, audit.store)
     return Exit.DONE
+
+
+def _check_position(position: int, size: int) -> None:
+    """Whoever goes on from beyond the end has seen entries that this log lacks, and must not hear silence."""
+    if position > size:
+        reason = f"This log ends at position {size - 1}, so it cannot go on at {position}"
+        next_step = "Check the number. If you were given later entries, this copy is old or another history."
+        raise ExplainedError("usage.arguments", reason, next_step)
 
 
 def _write(audit: Audit, sample: Draw | None, folder: str) -> Summary:

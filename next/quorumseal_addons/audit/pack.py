@@ -100,7 +100,10 @@ def write_pack(audit: Audit, sample: Draw | None, folder: Path) -> Summary:
             _write(folder / "bundles" / str(case.chain[-1].position) / bundle_name(case), [bundle.decode()])
     for mention in audit.store.mentions():
         if mention.content is Content.EVIDENCE and mention.digest and audit.period.has(mention.at):
-            audit.attachments([mention.digest])
+            for digest, each in audit.attachments([mention.digest]).items():
+                # The name that the requester gave it is hostile, so it is no file's name.
+                (folder / "evidence").mkdir(exist_ok=True)
+                (folder / "evidence" / digest.partition(":")[2]).write_bytes(each.content)
     write_parcel(str(folder / LOG), chain(audit.replay.pages(), audit.store.used_attachments()))
     if audit.forks:
         write_parcel(str(folder / FORKS), audit.forks.values())

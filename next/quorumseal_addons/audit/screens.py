@@ -59,8 +59,8 @@ def draw_rows(screen: Screen, rows: Iterable[AuditRow]) -> None:
         screen.item(f"{day_text(row.at):>11}", row.says, mark=row.mark)
         for detail in row.details:
             screen.item(" " * 13, detail)
-        if row.wrote:
-            screen.quote(row.wrote, indent=" " * 17, max_lines=4)
+        for text in row.wrote:
+            screen.quote(text, indent=" " * 17, max_lines=4)
 
 
 def draw_reach(screen: Screen, audit: Audit, *, at: datetime) -> None:
@@ -71,7 +71,7 @@ def draw_reach(screen: Screen, audit: Audit, *, at: datetime) -> None:
     ends = f"{time_text(audit.at)} ({distance_text(audit.at, at=at)})"
     seen = audit.witnessed_until
     witnessed = f"a witness last cosigned on {time_text(seen)}" if seen else "no witness has cosigned it"
-    screen.say(Mark.FACT, f"As of entry {audit.state.size:,}, of {ends}; {witnessed}")
+    screen.say(Mark.FACT, f"As of entry {audit.state.size - 1:,}, of {ends}; {witnessed}")
 
 
 def draw_limits(screen: Screen) -> None:

@@ -153,7 +153,9 @@ def _replay(items: Iterable[Item], name: str, pinned: str) -> Iterator[Replay]:
         yield replay
 
 
-def compare_with(audit: Audit, paths: Sequence[str]) -> None:
+def compare_with(audit: Audit, paths: Sequence[str]) -> bool:
+    """Return whether there were any, and all of them agree with this log."""
+    before = len(audit.breaches), len(audit.doubts)
     for path in paths:
         name = as_word(path)
         if not Path(path).is_dir() and not is_parcel(path):
@@ -165,3 +167,4 @@ def compare_with(audit: Audit, paths: Sequence[str]) -> None:
             judge_forks(audit, (item for item in _read(path) if isinstance(item, ForkProof)), name)
         else:
             audit.doubts.append(f"{name} holds nothing to compare")
+    return bool(paths) and not audit.forks and before == (len(audit.breaches), len(audit.doubts))

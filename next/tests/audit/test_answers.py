@@ -32,7 +32,7 @@ def test_plain_releases_need_no_explanation_and_the_answer_says_how_far_it_knows
     office.change(expires=office.now + 400 * DAY)
     answer = check(office)
     assert (answer.exit, answer.out.splitlines()[0]) == (0, "✓ acme's log shows no broken or bent rule")
-    assert re.search("As of entry 19, of 8 Jan 2024, 09:03 UTC .* What no log can show", answer.text)
+    assert re.search("As of entry 18, of 8 Jan 2024, 09:03 UTC .* What no log can show", answer.text)
 
 
 @pytest.mark.slow
@@ -49,7 +49,10 @@ def test_one_command_says_all_that_people_bent(quarter: AuditedOffice) -> None:
             "alice and carol released widget@2.1 by break-glass: never ratified; its report is overdue",
             "alice and carol released widget@2.0 by break-glass: ratified; reported",
         ],
-        "policies": ["alice and bob weakened the policy"] * 3,
+        "policies": [
+            "alice and bob listed new keys in the policy",
+            *["alice and bob weakened the policy"] * 2,
+        ],
         "warnings": ["alice approved widget@1.1 despite 1 warning: script"],
         "waivers": ["alice and carol approved widget@3.3 without scan"],
         "retries": ["bob and dan approved widget@1.2, which carol had rejected"],
@@ -60,6 +63,8 @@ def test_one_command_says_all_that_people_bent(quarter: AuditedOffice) -> None:
     answer = check(quarter)
     assert answer.exit == 3
     assert "scan may be waived" in answer.text
+    assert "Also dan: key revoked" in answer.text
+    assert "│ rita: Logins fail │ alice reports: A certificate" in answer.text
     assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).out.startswith("· 9 releases")
 
 
@@ -86,6 +91,21 @@ def test_a_stolen_key_is_told_with_the_releases_that_rested_on_it(quarter: Audit
         ["widget@3.0"],
         ["widget@3.1"],
     ]
+
+
+def test_whoever_approved_by_a_key_that_is_now_revoked_is_still_named(quarter: AuditedOffice) -> None:
+    [void] = [each for each in ask(quarter, "releases") if each["release"] == "widget@3.1"]
+    assert void["approvals"] == ["engineering: bob", "security: dan (by a revoked key)"]
+
+
+@pytest.mark.slow
+def test_a_key_has_one_name_in_all_answers_and_it_is_told_how_far_it_counts(quarter: AuditedOffice) -> None:
+    [lost], known_as = ask(quarter, "keys"), fingerprint(key("dan"))
+    assert known_as in lost["keys"]
+    for question in ("approvals", "signed dan"):
+        assert {each["key"] for each in ask(quarter, question) if each["signer"] == "dan"} == {known_as}
+    assert lost["good_until"].startswith("2024-02-07")
+    assert "What it signed counts up to 7 Feb 2024" in check(quarter).text
 
 
 def test_a_block_without_a_revocation_and_a_revocation_without_a_block_are_told() -> None:
@@ -209,6 +229,7 @@ def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
         "export log --log {copy}",
         "export no/such/folder --log {copy}",
         "export --follow --log {copy}",
+        "export --entries --position 99 --log {copy}",
     ],
 )
 def test_wrong_usage_gets_a_sentence(line: str) -> None:

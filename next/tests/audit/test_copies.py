@@ -89,6 +89,7 @@ def test_a_pack_has_only_the_texts_that_its_period_needs() -> None:
     run(f"audit export pack --until 2024-01 --log {hand_over(eventful())}")
     texts = {each.content for each in read_parcel("pack/log.parcel") if isinstance(each, Attachment)}
     assert {b"The first", b"<tests/>"} <= texts
+    assert [each.read_bytes() for each in Path("pack/evidence").iterdir()] == [b"<tests/>"]
     assert not {b"Logins fail", b"Left on a train"} & texts
     answer = run("audit check pack --trust trust.json --json").json
     assert (answer["pack_defects"], answer["releases"]) == ([], 3)
@@ -165,6 +166,7 @@ def test_two_auditors_copies_prove_a_fork_to_a_third(ours: str, theirs: str) -> 
     hand_over(released(*theirs.split()), "theirs")
     answer = check(released(*ours.split()), "--against theirs")
     assert (answer.exit, "has signed two histories" in answer.text) == (3, True)
+    assert "✓" not in answer.text
     shutil.rmtree("fork-pack", ignore_errors=True)
     assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).exit == 0
     packed = run("audit check fork-pack --trust trust.json --json").json
@@ -176,7 +178,8 @@ def test_an_earlier_copy_agrees_and_a_later_one_shows_that_this_one_is_not_all()
     hand_over(released("1.0"), "earlier")
     hand_over(released("1.0", "2.0", "3.0"), "later")
     office = released("1.0", "2.0")
-    assert [check(office, f"--against {each}").exit for each in ("earlier", "later")] == [0, 7]
+    answers = [check(office, f"--against {each}") for each in ("earlier", "later")]
+    assert [(each.exit, "✓ Nothing in" in each.text) for each in answers] == [(0, True), (7, False)]
 
 
 def test_a_bundle_of_another_history_convicts_and_one_of_this_does_not() -> None:

@@ -14,7 +14,8 @@ from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text
 from quorumseal.terminal.verdict_line import next_commands, verdict_line
 from quorumseal.terminal.words import count_text, names_text
-from tests.stage.documents import DAY, HOUR
+from tests.stage.documents import DAY, HOUR, revoked_keys
+from tests.stage.office import POLICY
 from tests.stage.records import BUILT, SCRIPT, CarefulOffice
 from tests.stage.table import for_each_row
 
@@ -39,6 +40,13 @@ def review(office: CarefulOffice, *found: Finding) -> str:
 
 def show(office: CarefulOffice) -> str:
     return drawn(lambda screen: draw_record(screen, office.record(), CAROL))
+
+
+def test_a_seat_whose_key_was_revoked_is_not_said_to_have_stayed_empty() -> None:
+    (office := CarefulOffice()).release(by="alice dan")
+    others = tuple(each for each in POLICY.signers if each.name != "dan")
+    office.change(signers=others, revoked_keys=revoked_keys("dan"))
+    assert "security     the key that approved it is revoked" in show(office)
 
 
 def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:

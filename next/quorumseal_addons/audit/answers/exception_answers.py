@@ -16,7 +16,8 @@ from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.terms import terms_of
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.words import count_text, names_text
-from quorumseal_addons.audit.answers.rows import AuditRow, Cell
+from quorumseal.value import replace
+from quorumseal_addons.audit.answers.rows import AuditRow, Cell, texts
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.examination.replay import Sign
 from quorumseal_addons.audit.examination.scratch import Content, Mention
@@ -77,7 +78,8 @@ def list_break_glass(audit: Audit) -> Iterator[AuditRow]:
             ended = "is open" if case.ending is None else f"ended as {case.ending}"
             by = f" ({names_text(_rejecters(case))})" if case.ending is Ending.REJECTED else ""
             mark, says = Mark.WARNING, f"{_requester(case)}'s break-glass of {case.release} {ended}{by}"
-        yield _row(
+        written = [(each.signer, audit.text(each.text)) for each in case.declarations(Report)]
+        row = _row(
             case,
             audit,
             says,
@@ -85,8 +87,10 @@ def list_break_glass(audit: Audit) -> Iterator[AuditRow]:
             ending=str(case.ending or "open"),
             ratified_at=ratified_at,
             reported_at=reported_at,
-            report=audit.text(case.declarations(Report)[0].text) if reports else None,
+            report=written[0][1] if written else None,
         )
+        told = (f"{name} reports: {text}" for name, text in written[:1] if text)
+        yield replace(row, wrote=(*row.wrote, *told))
 
 
 def _find_ratification(case: Case, audit: Audit) -> datetime | None:
@@ -223,7 +227,7 @@ def _row(
         at=_date_of(case),
         mark=mark,
         says=says,
-        wrote=wrote or (why and f"{case.request.signer}: {why}"),
+        wrote=texts(wrote or (why and f"{case.request.signer}: {why}")),
         cells={
             "release": case.release,
             "action": str(case.request.action),

@@ -16,13 +16,14 @@ from quorumseal.record.record import State
 from quorumseal.rules import labels
 from quorumseal.rules.blocks import all_blocks
 from quorumseal.rules.cases import Case, load_case
+from quorumseal.rules.history import Logged
 from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.statements import read_statement
 from quorumseal.terminal.foreign_text import as_word
-from quorumseal.terminal.times import day_text
+from quorumseal.terminal.times import day_text, time_text
 from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value, replace
-from quorumseal_addons.audit.answers.rows import AuditRow
+from quorumseal_addons.audit.answers.rows import AuditRow, texts
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.examination.replay import signed_by
 from quorumseal_addons.audit.examination.words import request_of, request_text, statement_noun
@@ -93,19 +94,28 @@ def _describe(loss: Loss, keys: Set[str], at: datetime, audit: Audit) -> AuditRo
         "Approved again": again,
         "Neither approved again nor revoked": void,
     }
-    why = audit.text(loss.reason)
+    why, last_good = audit.text(loss.reason), _find_last_good(loss, audit)
+    counts = (
+        f"What it signed counts up to {time_text(last_good.entry.at)}"
+        if last_good
+        else "Nothing that it signed counts"
+    )
     return AuditRow(
         at=at,
         mark=Mark.ALARM if void or (loss.blocked_at and not loss.revoked_at) else Mark.WARNING,
         says=f"{loss.owner}'s key was reported lost or stolen: {'; '.join(steps)}",
-        details=tuple(f"{what}: {names_text(names)}" for what, names in lists.items() if names),
-        wrote=why,
+        details=(
+            *([counts] if loss.revoked_at else []),
+            *(f"{what}: {names_text(names)}" for what, names in lists.items() if names),
+        ),
+        wrote=texts(why),
         cells={
             "owner": loss.owner,
-            "keys": tuple(sorted(keys)),
+            "keys": tuple(sorted(_fingerprint_of(each, audit) for each in keys)),
             "blockers": tuple(sorted(loss.blockers)),
             "blocked_at": loss.blocked_at,
             "revoked_at": loss.revoked_at,
+            "good_until": last_good.entry.at if last_good else None,
             "rested_on_it": tuple(rested),
             "approved_again": again,
             "still_void": void,
@@ -114,11 +124,21 @@ def _describe(loss: Loss, keys: Set[str], at: datetime, audit: Audit) -> AuditRo
     )
 
 
+def _fingerprint_of(key: str, audit: Audit) -> str:
+    """People know a key by what ``join`` and ``policy show`` print, and not by its id."""
+    return fingerprint(audit.owners[key][1]) if key in audit.owners else key
+
+
+def _find_last_good(loss: Loss, audit: Audit) -> Logged | None:
+    found = audit.store.find(labels.head(loss.good_until)) if loss.good_until else ()
+    return found[-1] if found else None
+
+
 def _find_resting(loss: Loss, keys: Set[str], audit: Audit) -> Iterator[Case]:
     """Yield the releases between theft and revocation that are not approved without these keys."""
     if loss.good_until is None or (revoked_at := loss.revoked_at) is None:
         return
-    start = max((each.position + 1 for each in audit.store.find(labels.head(loss.good_until))), default=0)
+    start = last_good.position + 1 if (last_good := _find_last_good(loss, audit)) else 0
     commits = takewhile(lambda each: each.entry.at <= revoked_at, audit.store.scan(labels.COMMITS, start))
     for case in audit.load(each.entry.ceremony or "" for each in commits):
         ceremony = case.ceremony
@@ -144,7 +164,13 @@ def list_signed(audit: Audit, who: str) -> Iterator[AuditRow]:
     for logged in audit.policies():
         signing = (each for each in logged.root.signers_of(logged.signed.policy) if each.key.id in keys)
         for signer, key in signing if audit.period.has(logged.entry.at) else ():
-            cells = {"signer": signer.name, "what": "policy", "release": None, "needed": None, "key": key.id}
+            cells = {
+                "signer": signer.name,
+                "what": "policy",
+                "release": None,
+                "needed": None,
+                "key": fingerprint(key),
+            }
             rows.append(AuditRow(at=logged.entry.at, says=f"{signer.name} signed a policy", cells=cells))
     return iter(sorted(rows, key=lambda row: row.at))
 
@@ -172,6 +198,6 @@ def _list_statements(key: str, audit: Audit) -> Iterator[AuditRow]:
                 "what": statement_noun(said),
                 "release": case.release if case else None,
                 "needed": is_needed,
-                "key": key,
+                "key": _fingerprint_of(key, audit),
             },
         )

@@ -4,6 +4,7 @@
 from collections.abc import Iterator
 from datetime import datetime
 from itertools import pairwise
+from typing import Final
 
 from quorumseal.governance.differences import compare_policies
 from quorumseal.governance.plan import EVERYONE
@@ -19,6 +20,9 @@ from quorumseal_addons.audit.answers.rows import AuditRow
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.examination.replay import signed_by
 from quorumseal_addons.audit.examination.words import find_request, request_text
+
+_NEW_KEYS: Final = ("new key ", "new agent ", "new witness key ")
+"""A new key changes no rule.  It wants an explanation all the same: somebody else may have it."""
 
 
 class Post(Value):
@@ -95,12 +99,13 @@ def _compare(old: LoggedPolicy | None, new: LoggedPolicy) -> AuditRow:
     others = tuple(f"{each.about}: {each.text}" for each in found if not each.weakens)
     what = "changed the policy" if old else f"founded {new.root.organisation}"
     if weaker:
-        what = "weakened the policy"
+        only_keys = all(each.text.startswith(_NEW_KEYS) for each in found if each.weakens)
+        what = "listed new keys in the policy" if only_keys else "weakened the policy"
     return AuditRow(
         at=new.entry.at,
         mark=Mark.WARNING if weaker else Mark.FACT,
         says=f"{names_text(signers_of(new))} {what}",
-        details=weaker or others,
+        details=(*weaker, *(f"Also {each}" for each in others)) if weaker else others,
         cells={
             "signers": signers_of(new),
             "weaker": weaker,

@@ -49,7 +49,8 @@ QUESTIONS: Final[dict[str, tuple[Topic, Callable[[Audit], Iterator[AuditRow]]]]]
     ),
     "keys": (
         Topic("whose key was stolen, and what rested on it?", "lost key", "lost keys",
-              "owner keys blockers blocked_at revoked_at rested_on_it approved_again still_void why",
+              "owner keys blockers blocked_at revoked_at good_until rested_on_it approved_again "
+              "still_void why",
               "Lost or stolen keys"),
         key_answers.list_lost_keys,
     ),
@@ -65,7 +66,7 @@ QUESTIONS: Final[dict[str, tuple[Topic, Callable[[Audit], Iterator[AuditRow]]]]]
     ),
     "policies": (
         Topic("how did the rules change, and what became weaker?", "policy", "policies",
-              "signers weaker other_changes digest", "Weakened policies"),
+              "signers weaker other_changes digest", "Weakened policies and new keys"),
         organisation_answers.list_policies,
     ),
     "warnings": (

@@ -6,15 +6,20 @@ from datetime import datetime
 from hashlib import sha256
 from heapq import nsmallest
 
+from quorumseal.governance.plan import EVERYONE
+from quorumseal.governance.words import fingerprint
 from quorumseal.kernel.statements import Approval, Request
+from quorumseal.kernel.tally import count
 from quorumseal.record.marks import Mark
+from quorumseal.record.requests import RequestRecord
 from quorumseal.rules import labels
-from quorumseal.rules.cases import release_name
+from quorumseal.rules.cases import Ending, load_case, release_name
 from quorumseal.rules.notes import decision_notes
+from quorumseal.rules.standing import standing_of
 from quorumseal.terminal.verdict_line import Viewer, verdict_words
 from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value, replace
-from quorumseal_addons.audit.answers.rows import AuditRow
+from quorumseal_addons.audit.answers.rows import AuditRow, texts
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.examination.replay import Sign
 from quorumseal_addons.audit.examination.words import find_request, request_text
@@ -58,8 +63,7 @@ def _describe(release: DatedRelease, audit: Audit) -> AuditRow:
     record = audit.record(release.first_request.product, release.first_request.version)
     name, main = release_name(release.first_request), record.request(record.main)
     mark, words = verdict_words(record, Viewer())
-    seated = [(role.role, [each.who for each in role.signed]) for role in main.seats if role.signed]
-    approvals = tuple(f"{role}: {', '.join(names)}" for role, names in seated)
+    approvals = tuple(f"{role}: {', '.join(names)}" for role, names in _seats_of(main, audit) if names)
     return AuditRow(
         at=release.at,
         mark=mark,
@@ -79,6 +83,19 @@ def _describe(release: DatedRelease, audit: Audit) -> AuditRow:
     )
 
 
+def _seats_of(request: RequestRecord, audit: Audit) -> list[tuple[str, list[str]]]:
+    """A record seats those who count today.  An auditor asks who approved it then."""
+    if request.ending is not Ending.COMMITTED or not request.missing:
+        return [(role.role, [each.who for each in role.signed]) for role in request.seats]
+    case = load_case(audit.store, request.digest)
+    ceremony, void_keys = case.ceremony, standing_of(case, audit.state, audit.store, at=audit.at).void_keys
+    void = {each.decision.signer for each in ceremony.decisions if each.key.id in void_keys}
+    return [
+        (seat.role, [f"{name} (by a revoked key)" if name in void else name for name in seat.signers])
+        for seat in count(ceremony, ceremony.policy, frozenset()).seats
+    ]
+
+
 def list_decisions(audit: Audit) -> Iterator[AuditRow]:
     decided = (each.entry for each in audit.store.scan(Sign.DECISION) if audit.period.has(each.entry.at))
     for case in audit.load(each.ceremony or "" for each in decided):
@@ -91,13 +108,14 @@ def list_decisions(audit: Audit) -> Iterator[AuditRow]:
             # A signer may name any role; only those that the policy gives them are told.
             roles = tuple(sorted(said.roles & case.ceremony.policy.roles_held(said.signer, signed.key)))
             reason = attached.text(decision_notes(said).reason)
-            how = f" for {names_text(roles)}" if roles else ""
+            named = [each for each in roles if each != EVERYONE]
+            how = f" for {names_text(named)}" if named else ""
             how += f", despite {count_text(len(despite), 'warning')}" if despite else ""
             yield AuditRow(
                 at=logged.entry.at,
                 mark=Mark.WARNING if despite else Mark.FACT,
                 says=f"{said.signer} {verb} {request_text(case.request)}{how}",
-                wrote=reason,
+                wrote=texts(reason),
                 cells={
                     "release": case.release,
                     "action": str(case.request.action),
@@ -107,7 +125,7 @@ def list_decisions(audit: Audit) -> Iterator[AuditRow]:
                     "checks": tuple(sorted(said.checks)) if isinstance(said, Approval) else (),
                     "despite": despite,
                     "passkey": signed.key.is_passkey,
-                    "key": signed.key.id,
+                    "key": fingerprint(signed.key),
                     "why": reason,
                 },
             )

@@ -23,7 +23,8 @@ class AuditRow(Value):
     mark: Mark = Mark.FACT
     says: str
     details: tuple[str, ...] = ()
-    wrote: str | None = None
+    wrote: tuple[str, ...] = ()
+    """Each is quoted by itself, so that a long one cannot crowd out the next."""
     cells: Mapping[str, Cell]
 
     @property
@@ -32,6 +33,10 @@ class AuditRow(Value):
 
     def to_json(self) -> Plain:
         return plain({"at": self.at, "mark": self.mark, "says": self.says, **self.cells})
+
+
+def texts(text: str | None) -> tuple[str, ...]:
+    return (text,) if text else ()
 
 
 def write_csv(columns: Sequence[str], rows: Iterable[AuditRow]) -> Iterator[str]:

@@ -14,7 +14,7 @@ from quorumseal_addons.audit.examination.audit import Audit
 
 LIMITS: Final = (
     "what the coordinator refused or dropped, such as a rejection: ask the signers",
-    "whether others were shown another log: compare, with --against",
+    "whether somebody else was shown another log: --against compares theirs",
     "what was shipped without a request, and whether approvers read what they were shown",
 )
 """What no log shows."""
