@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Time passes for a team of real processes, and nobody sleeps."""
+"""The clock of a team of real processes is put forward or wrong, and nobody sleeps."""
 
 import os
 import shutil
@@ -12,7 +12,29 @@ import pytest
 from tests.stage.team import Team
 
 _SLEEP: Final = "import select, time\ntime.sleep = lambda seconds: select.select([], [], [], seconds)\n"
-"""Python's own fails with EINVAL under libfaketime 0.9.10."""
+"""Python's own fails with EINVAL under libfaketime 0.9.10, if that leaves the elapsed time alone."""
+
+
+def set_clock(team: Team, off: timedelta) -> None:
+    """Set the wall clock of all processes that start after the first call; their elapsed time stays right.
+
+    Those that run already notice within a second.
+    """
+    folder = team.machine("clock")
+    (folder / "next").write_text(f"{int(off.total_seconds()):+}\n")
+    (folder / "next").replace(folder / "off")
+    if "LD_PRELOAD" in team.environment:
+        return
+    faketime = shutil.which("faketime") or pytest.skip("another clock, for want of faketime")
+    library = subprocess.check_output([faketime, "-m", "-f", "+0", "printenv", "LD_PRELOAD"], text=True)
+    (folder / "sitecustomize.py").write_text(_SLEEP)
+    team.environment |= {
+        "PYTHONPATH": os.pathsep.join(filter(None, [str(folder), os.environ.get("PYTHONPATH")])),
+        "LD_PRELOAD": library.strip(),
+        "FAKETIME_TIMESTAMP_FILE": str(folder / "off"),
+        "FAKETIME_CACHE_DURATION": "1",
+        "FAKETIME_DONT_FAKE_MONOTONIC": "1",
+    }
 
 
 def skip_time(team: Team, span: timedelta) -> None:
@@ -20,13 +42,7 @@ def skip_time(team: Team, span: timedelta) -> None:
 
     PostgreSQL keeps its own clock: there a story can skip less than five minutes in all.
     """
-    faketime = shutil.which("faketime") or pytest.skip("time that passes, for want of faketime")
-    asked = [faketime, "-m", "-f", "+0", "printenv", "LD_PRELOAD"]
-    library = subprocess.run(asked, capture_output=True, text=True, check=True).stdout.strip()
-    ahead = int(team.environment.get("FAKETIME", "0")) + int(span.total_seconds())
-    site = team.machine("site")
-    (site / "sitecustomize.py").write_text(_SLEEP)
+    file = team.machine("clock") / "off"
     team.stop()
-    team.environment["PYTHONPATH"] = os.pathsep.join(filter(None, [str(site), os.environ.get("PYTHONPATH")]))
-    team.environment.update(LD_PRELOAD=library, FAKETIME=f"+{ahead}", FAKETIME_DONT_FAKE_MONOTONIC="1")
+    set_clock(team, timedelta(seconds=int(file.read_text()) if file.exists() else 0) + span)
     team.serve()
