@@ -31,6 +31,8 @@ class DeliveredItem(Value):
 
     what: str
     """Safe to show, such as ``alice's approval of widget 1.0``."""
+    policy: str | None = None
+    """The digest of a proposal's."""
     statement: Statement | None = None
     refusal: Refusal | None = None
     """None if a statement stands in the log, or if the coordinator took anything else."""
@@ -118,10 +120,10 @@ def _send(
 
 
 def _judge(agent: Agent, item: SignedItem | Cosigned | Proposal, refusal: Refusal | None) -> DeliveredItem:
-    if not isinstance(item, SignedItem):
-        return DeliveredItem(
-            what="a cosignature" if isinstance(item, Cosigned) else "a proposal", refusal=refusal
-        )
+    if isinstance(item, Cosigned):
+        return DeliveredItem(what="a cosignature", refusal=refusal)
+    if isinstance(item, Proposal):
+        return DeliveredItem(what="a proposal", refusal=refusal, policy=item.policy.digest)
     if item.is_enrolment:
         return DeliveredItem(what="a new key", refusal=refusal)
     try:

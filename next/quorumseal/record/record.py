@@ -88,6 +88,11 @@ class Record(Value):
     witnesses: tuple[str, ...]
     next: tuple[NextStep, ...]
 
+    @property
+    def is_stopped(self) -> bool:
+        """Whether consumers must be told not to take it."""
+        return self.verdict.state in (State.HELD, State.REVOKED)
+
     def request(self, digest: str) -> RequestRecord:
         return {each.digest: each for each in self.requests}[digest]
 

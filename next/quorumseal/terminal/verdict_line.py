@@ -10,6 +10,7 @@ from quorumseal.record.record import NextStep, Record, RequestRecord, State, Tas
 from quorumseal.rules.cases import Ending
 from quorumseal.rules.declarations import MIN_TIME_BETWEEN_REMINDERS
 from quorumseal.rules.standing import Condition
+from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.times import distance_text, time_text
 from quorumseal.terminal.words import MAX_LISTED_NAMES, count_text, names_text
 from quorumseal.value import Value
@@ -22,6 +23,8 @@ class Viewer(Value):
     """An auditor has none that signs."""
     options: str = ""
     """Ends every command, so that it works where it is pasted: `` --home X``."""
+    status_file: str | None = None
+    """One that this command has brought."""
 
 
 _ENDED: Final = {
@@ -61,6 +64,8 @@ def verdict_words(record: Record, viewer: Viewer) -> tuple[Mark, str]:
             return Mark.WARNING, f"is published, despite {count_text(concerns, 'warning')}"
         case State.PUBLISHED if main.waivers or main.lifts:
             return Mark.WARNING, "is published, with an exception"
+        case State.PUBLISHED if any(each.is_open and not each.action.releases for each in record.requests):
+            return Mark.WARNING, "is still published"
         case State.PUBLISHED:
             return Mark.PROVED, "is published"
         case _:
@@ -113,21 +118,36 @@ def awaited_text(names: Sequence[str], missing: int, viewer: Viewer, *, limit: i
 
 
 def next_commands(record: Record, viewer: Viewer) -> list[tuple[str, str]]:
-    """Return labels and commands, the most pressing last.  Each is one that this viewer may run."""
+    """Return labels and commands, the most pressing last.  This viewer may run each that names no other."""
     release = f"{record.product}@{record.version}"
     several = sum(each.is_open for each in record.requests) > 1
     commands = []
     for step in sorted(record.next, key=lambda each: viewer.name in each.who):
         is_ambiguous = several and step.do is not Task.REPORT
         which = f" --request {step.request[7:19]}" if step.request and is_ambiguous else ""
+        if _awaits_others_to_stop(step, record, viewer):
+            label = f"Call {names_text(step.who, 'or', limit=3)} to run:"
+            commands.append((label, f"quorumseal approve {release}{which}"))
+            continue
         for label, words, options in _commands_for(step, record, viewer):
             commands.append((label, f"quorumseal {words} {release}{which}{options}{viewer.options}"))
     if record.verdict.state is State.PUBLISHED and not commands:
         commands.append(("Get its bundle:", f"quorumseal fetch {release}{viewer.options}"))
-    if record.verdict.state in (State.HELD, State.REVOKED):
-        told = "Consumers learn it from the new status file:"
-        commands.insert(0, (told, f"quorumseal fetch --status{viewer.options}"))
+    if record.is_stopped:
+        commands.insert(0, status_command(viewer))
     return commands
+
+
+def status_command(viewer: Viewer) -> tuple[str, str]:
+    if viewer.status_file is not None:
+        return "Consumers learn it once you give them:", as_word(viewer.status_file)
+    return "Consumers learn it from the new status file:", f"quorumseal fetch --status{viewer.options}"
+
+
+def _awaits_others_to_stop(step: NextStep, record: Record, viewer: Viewer) -> bool:
+    """Nobody should sit and wait while consumers still take what is in doubt."""
+    is_stop = step.request is not None and not record.request(step.request).action.releases
+    return is_stop and step.do is Task.DECIDE and viewer.name not in step.who
 
 
 def _commands_for(step: NextStep, record: Record, viewer: Viewer) -> Iterator[tuple[str, str, str]]:

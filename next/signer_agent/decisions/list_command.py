@@ -18,6 +18,7 @@ from quorumseal.value import plain
 from signer_agent.agent import add_agent_options
 from signer_agent.releases.desk import Desk, open_desk
 from signer_agent.releases.release_argument import Release, request_option
+from signer_agent.signing.statements import now
 
 ABOUT: Final = """\
 List releases: those that wait for you, those that wait for others, and then
@@ -42,6 +43,9 @@ def run(arguments: Namespace) -> int:
             print_json({"releases": plain(records), "more": has_more, "current": desk.is_current})
         else:
             _draw(desk, records, has_more=has_more)
+            if desk.agent.state.policy.expires <= now():
+                desk.screen.say(Mark.ALARM, "The policy has expired, so nothing can be released.")
+                desk.screen.command("The root must renew it:", desk.command("policy edit --renew"))
     return Exit.DONE
 
 

@@ -9,7 +9,7 @@ from quorumseal.cli.dialogue import add_yes_option, confirm
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.memory import recall
-from quorumseal.governance.words import fingerprint
+from quorumseal.governance.words import code_of, fingerprint
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
 from quorumseal.record.marks import Mark
@@ -137,11 +137,15 @@ def _draw_blocked(agent: Agent, screen: Screen, name: str, invitation: str | Non
     if invitation is None:
         screen.command("For a new machine, the operator runs:", f"quorumseal coordinator invite {name}")
     else:
+        code = code_of(agent.state.policy.digest).replace(" ", "")
         screen.command(
-            f"Tell {name} in person, not by what the thief can read:",
-            f"quorumseal join {as_word(invitation)}",
+            f"Give {name} this for a new machine, by no way that the thief can read or write:",
+            f"quorumseal join {as_word(invitation)} --code {code}",
         )
     screen.command(
         "To take back a release that is in doubt:", agent.home.command("revoke PRODUCT@VERSION --why TEXT")
     )
-    screen.command("Then the root revokes and replaces the keys:", agent.home.command("policy sign"))
+    screen.command(
+        f"Then the root replaces the keys; TIME is when {name} last had them for sure:",
+        agent.home.command("policy sign --since TIME"),
+    )

@@ -52,7 +52,8 @@ def run(arguments: Namespace) -> int:
     home, screen = Home.find(arguments.home), open_screen(as_json=arguments.json)
     is_air_gapped = bool(arguments.out or arguments.source)
     goes_on = arguments.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
-    invitation = None if goes_on else _read_line(arguments.line)
+    invitation, sent_code = (None, None) if goes_on else _read_line(arguments.line)
+    arguments.code = sent_code if arguments.code is None else arguments.code
     choice, chosen = KeyChoice.of(arguments), None
     if invitation is not None:
         chosen = prepare_home(
@@ -81,10 +82,12 @@ def run(arguments: Namespace) -> int:
     return Exit.DONE
 
 
-def _read_line(line: str | None) -> Invitation:
+def _read_line(line: str | None) -> tuple[Invitation, str | None]:
+    """It may be pasted as it was sent: a whole command, which has the code if a colleague made it."""
     if line in (None, "-"):
         line = ask("Your invitation: ") if can_ask() else sys.stdin.readline(_MAX_LINE_CHARS)
-    return read_invitation((line or "").strip().removeprefix("quorumseal join "))  # as it was sent
+    invitation, _, code = (line or "").strip().removeprefix("quorumseal join ").partition(" --code ")
+    return read_invitation(invitation), code or None
 
 
 def _has_signed_new_log(agent: Agent, arguments: Namespace) -> bool:
@@ -118,7 +121,8 @@ def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:
             Mark.FACT, f"Your agent starts when you log in, by {as_word(str(start_at_login(agent.home)))}"
         )
     except ExplainedError as refusal:  # joining is done all the same
-        screen.say(Mark.WARNING, f"{refusal}. {refusal.next_step}")
+        screen.say(Mark.WARNING, f"{refusal}.")
+        screen.command("Start it yourself:", agent.home.command("agent run"))
 
 
 def _report_waiting(agent: Agent, confirmation: Confirmation, screen: Screen, *, as_json: bool) -> None:
@@ -170,8 +174,11 @@ def _draw_newcomer(agent: Agent, state: LogState, screen: Screen) -> None:
     screen.facts(zip(("your key", "your agent"), map(fingerprint, own_keys(agent)), strict=True))
     if name not in keyring.signing:
         first = f"edit --add {name}=ROLE"
-    elif not keyring.signing[name] or state.blocked & {key.id for key in keyring.keys_of(name)}:
+    elif not keyring.signing[name]:
         first = "sign"
+    elif state.blocked & {key.id for key in keyring.keys_of(name)}:
+        first = "sign --since TIME"
+        screen.line("Tell them the TIME when you last had your old keys for sure.")
     else:
         first = f"edit --add {name}"
     hint = ", with --machine if this is one" if name not in keyring.signing else ""

@@ -27,11 +27,13 @@ from quorumseal.rules.state import LogState
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.times import time_text
+from quorumseal.terminal.verdict_line import Viewer, status_command
 from quorumseal.value import plain
 from quorumseal.wire.link import Pending
 from signer_agent.agent import Agent
 from signer_agent.organisation.own_keys import find_key
 from signer_agent.organisation.screens import CARRY, draw_review, open_screen
+from signer_agent.releases.published import bring_status
 from signer_agent.signing.statements import now
 
 NAME_CHARS: Final = 16
@@ -142,10 +144,10 @@ def report_proposal(
 
 def _draw_adopted(agent: Agent, screen: Screen, review: Review, *, has_new_root: bool) -> None:
     screen.say(Mark.PROVED, "The new policy holds.")
+    screen.command(*status_command(Viewer(options=agent.home.option, status_file=bring_status(agent))))
     if has_new_root:
         screen.add("Its root is new. The old one counts for consumers, too, until they have run:")
         screen.command("", "quorumseal trust update --trust trust.json --status status.json")
-    screen.command("Consumers learn it from the new status file:", agent.home.command("fetch --status"))
     if review.void:
         screen.command("To have the void releases approved afresh:", agent.home.command("start --again"))
 

@@ -15,7 +15,7 @@ from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.record_screen import draw_next, draw_verdict
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.verdict_line import Viewer, request_line
-from quorumseal.value import plain
+from quorumseal.value import plain, replace
 from signer_agent.agent import Agent, open_agent
 from signer_agent.releases.release_argument import Release, named_by, only_one
 
@@ -99,8 +99,20 @@ class Desk:
         self.screen.say(Mark.PROVED, done)
         if not self.tell_of_parcel() and record is not None:
             draw_verdict(self.screen, record, self.viewer)
-            draw_next(self.screen, record, self.viewer)
+            if record.is_stopped:
+                self._draw_after_stop(record)
+            else:
+                draw_next(self.screen, record, self.viewer)
         return Exit.DONE
+
+    def _draw_after_stop(self, record: Record) -> None:
+        from signer_agent.releases.published import bring_status
+
+        draw_next(self.screen, record, replace(self.viewer, status_file=bring_status(self.agent)))
+        state = self.agent.state
+        if state.blocked - {each.id for each in state.policy.revoked_keys}:
+            label = "Consumers still trust blocked keys. After their owner has joined, or now:"
+            self.screen.command(label, self.command("policy sign --since TIME"))
 
     def tell_of_parcel(self) -> bool:
         """If what was signed lies in a parcel, say how it goes on."""

@@ -23,7 +23,7 @@ from signer_agent.agent import add_agent_options, open_agent
 from signer_agent.parcels import write_copy
 from signer_agent.releases.desk import Desk
 from signer_agent.releases.past import released_as
-from signer_agent.releases.published import fetch_published
+from signer_agent.releases.published import STATUS_NAME, fetch_published
 from signer_agent.releases.release_argument import Release, add_release_argument
 from signer_agent.signing.statements import now
 
@@ -35,7 +35,6 @@ file. Both are verified before they are written.
   quorumseal fetch --status          only the status file, after a revocation
   quorumseal fetch --log FILE        for an air-gapped signer, or an auditor"""
 
-STATUS_NAME: Final = "status.json"
 _MAX_NAMED_FILES: Final = 3
 _CODES: Final = {
     State.WAITING: "release.waiting",

@@ -1,6 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """A bundle and a status file from the coordinator, believed only as far as the replica agrees."""
 
+from contextlib import suppress
+from typing import Final
+
+from quorumseal.cli.files import replace_file
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.files import File
@@ -15,6 +19,8 @@ from quorumseal.value import replace
 from quorumseal.wire.link import Published
 from signer_agent.agent import Agent
 from signer_agent.signing.statements import now
+
+STATUS_NAME: Final = "status.json"
 
 
 def fetch_published(agent: Agent, case: Case | None) -> tuple[Published, VerifiedStatus]:
@@ -32,6 +38,22 @@ def fetch_published(agent: Agent, case: Case | None) -> tuple[Published, Verifie
         code = refusal.code if refusal.code in ("status.stale", "policy.expired") else "coordinator.answer"
         raise ExplainedError(code, reason, "Try again; if it stays so, tell its operator.") from None
     return published, status
+
+
+def bring_status(agent: Agent) -> str | None:
+    """Put a status file that says all that this agent knows into its home, if there is one to be had.
+
+    What was signed counts all the same, so no failure here is the command's.
+    """
+    if agent.is_air_gapped:
+        return None
+    with suppress(Refusal, ExplainedError):
+        policy, path = agent.state.policy.digest, str(agent.home.folder / STATUS_NAME)
+        published, status = fetch_published(agent, None)
+        if status.policy.digest == policy:
+            replace_file(path, published.status)
+            return path
+    return None
 
 
 def check_status(status: VerifiedStatus, known: LogState, since: LogState, history: History) -> None:

@@ -12,6 +12,7 @@ from quorumseal.rules.notes import Extension, Reminder, Report
 from quorumseal.rules.state import case_of
 from quorumseal.terminal.record_screen import draw_next, draw_verdict
 from quorumseal.terminal.screen import print_json
+from quorumseal.terminal.verdict_line import status_command
 from quorumseal.terminal.words import count_text
 from quorumseal.value import plain
 from signer_agent.agent import add_home_option, open_agent
@@ -37,6 +38,9 @@ def run(arguments: Namespace) -> int:
     with open_agent(arguments) as agent:
         desk, deliveries = Desk(agent, arguments), deliver_parcel(agent, arguments.file)
         records = [desk.record(each) for each in _releases_of(desk, deliveries)]
+        # The founding goes on by join, and until then this home trusts no policy.
+        proposed = {each.policy for each in deliveries if each.policy and agent.home.read_trust()}
+        is_adopted = bool(proposed) and agent.state.policy.digest in proposed
     refused = sum(each.refusal is not None for each in deliveries)
     if desk.as_json:
         sent = [
@@ -58,6 +62,11 @@ def run(arguments: Namespace) -> int:
             screen.say(
                 Mark.ALARM, f"{each.what}: {explain(each.refusal).reason}. [{each.refusal.code}]", indent="  "
             )
+    if is_adopted:
+        screen.say(Mark.PROVED, "The new policy holds.")
+        screen.command(*status_command(desk.viewer))
+    elif proposed:
+        screen.command("See what it still waits for:", desk.command("policy show"))
     for each_record in records:
         draw_verdict(screen, each_record, desk.viewer)
     if records:

@@ -230,7 +230,7 @@ def test_a_list_has_a_row_for_each_release_and_for_what_else_is_open() -> None:
     office.reject(office.ask(version="2.0"), "dan")
     records = [office.record(each) for each in ("1.0", "10.0", "2.0")]
     assert drawn(lambda screen: draw_list(screen, records, CAROL)) == dedent("""\
-        ✓ widget@1.0   is published
+        ! widget@1.0   is still published
           ○ The hold of widget 1.0 waits for you or dan; ends in 2 days
         ○ widget@10.0  waits for you or dan; ends in 2 days; 1 warning
         ✗ widget@2.0   was rejected by dan

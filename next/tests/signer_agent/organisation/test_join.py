@@ -4,6 +4,7 @@ import subprocess
 
 import pytest
 
+from tests.keys.ssh import add_to_agent, make_key, running_agent
 from tests.stage.team import OPERATOR, Team
 
 pytestmark = pytest.mark.slow
@@ -47,6 +48,21 @@ def test_founders_join_with_their_own_keys_and_go_on_where_they_were(team: Team)
     assert "Break-glass needs 2 people, no fewer than a release" in founded
     assert "quorumseal verify FILE --trust trust.json --product widget" in founded
     assert team.run("bob", "policy show --trust").out == team.run("alice", "policy show --trust").out
+
+
+def test_a_founder_signs_by_an_ssh_agent_and_joins_though_nothing_starts_at_login(
+    team: Team, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lines = invite_two(team)
+    with running_agent(monkeypatch) as folder:
+        add_to_agent(folder, "secret", make_key(folder / "key", "ed25519", "secret"))
+        team.environment |= {"SSH_AUTH_SOCK": str(folder / "socket"), "PATH": str(folder)}  # no systemctl
+        bob = team.spawn("bob", f"join {lines['bob']} --new-key {PLAIN}")
+        joined = team.run("alice", f"join {lines['alice']} --at-login --yes").text
+        team.finish(bob)
+    assert "failed. Start it yourself: quorumseal agent run" in joined
+    gone = team.run("alice", f"start widget@1.0 {team.build('1.0')} --yes", ends=None)
+    assert "No ssh-agent" in gone.text
 
 
 def test_a_founder_joins_across_an_air_gap(team: Team) -> None:

@@ -4,14 +4,22 @@
 import re
 import tomllib
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 
 import pytest
 
-from tests.stage.team import OPERATOR, Team
+from tests.stage.later import skip_time
+from tests.stage.team import OPERATOR, Answer, Team
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 
 PLAIN = "--new-key --no-passphrase --no-at-login --yes"
+
+
+def give_status(team: Team, answer: Answer) -> None:
+    """Give consumers the status file that a screen names."""
+    [named] = re.findall(r"once you give them: (\S+)", answer.text)
+    team.give("consumer", Path(named))
 
 
 def test_a_newcomer_takes_a_leavers_place_and_consumers_keep_their_trust_file(team: Team) -> None:
@@ -55,6 +63,22 @@ def test_members_are_told_of_a_policys_near_end_and_renew_it_for_a_year(team: Te
     assert team.verify("1.0").exit == 0
 
 
+def test_an_expired_policy_releases_nothing_until_it_is_renewed_across_an_air_gap(team: Team) -> None:
+    file, stick = team.found().build("1.0"), team.machine("stick")
+    skip_time(team, timedelta(days=400))
+    for line in (f"start widget@1.0 {file} --yes", f"break-glass widget@1.0 {file} --why Fire --yes"):
+        assert team.run("alice", line, ends=3).code == "policy.expired"
+    assert team.run("bob", "list").text.endswith("The root must renew it: quorumseal policy edit --renew")
+
+    team.run("alice", "policy edit --renew --yes")
+    team.run("alice", f"fetch --log {stick}/log")
+    assert "alice signed" in team.run("carol", f"policy sign --from {stick}/log --out {stick}/out --yes").text
+    assert "The new policy holds" in team.run("bob", f"submit {stick}/out").text
+    team.release("1.0")
+    team.publish("widget@1.0")
+    assert team.verify("1.0").exit == 0
+
+
 def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(team: Team) -> None:
     team.found().release("1.0")
     theft = datetime.now(UTC).isoformat()
@@ -64,16 +88,25 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
         team.publish(f"widget@{version}")
 
     team.run("alice", "key block carol --why 'Left on a train' --yes")
-    line = team.run("bob", "key block carol --yes --json").json["invitation"]
-    assert "waits for bob;" in team.run("alice", "revoke widget@1.2 --why 'In doubt' --yes").text
-    team.run("bob", "approve widget@1.2 --yes")
-    team.run("carol-new", f"join {line} {PLAIN}")
+    [line] = re.findall("quorumseal join .*", team.run("bob", "key block carol --yes").out)
+    asked = team.run("alice", "revoke widget@1.2 --why 'In doubt' --yes")
+    assert "! widget 1.2 is still published" in asked.text
+    assert asked.text.endswith("Call bob to run: quorumseal approve widget@1.2")
+    revoked, sign = team.run("bob", "approve widget@1.2 --yes"), "quorumseal policy sign --since TIME"
+    assert revoked.text.endswith(sign)
+    give_status(team, revoked)
+    assert team.verify("1.2").code == "release.revoked"
+    (team.machine("carol-new") / "message").write_text(line)
+    with (team.machine("carol-new") / "message").open() as message:
+        joined = team.finish(team.spawn("carol-new", f"join {PLAIN}", stdin=message))
+    assert "It has the code that you gave" in joined.text
+    assert joined.text.endswith(sign)
     team.run("alice", f"policy sign --since {theft} --yes")
-    signed = team.run("bob", "policy sign --yes --json").json
-    assert (signed["adopted"], signed["void"]) == (True, ["widget@1.1"])
+    signed = team.run("bob", "policy sign --yes")
+    assert signed.text.endswith("quorumseal start --again")
+    give_status(team, signed)
 
     assert team.run("carol", "hold widget@1.0 --why Mine --yes", ends=3).code == "caller.unknown"
-    team.publish("--status")
     assert team.verify("1.1").code == "release.revoked_key"
     team.run("alice", "start --again --yes")
     team.build("1.1")  # for the new laptop
