@@ -11,7 +11,7 @@ from typing import Final
 
 from quorumseal.cli.files import open_plain_file
 from quorumseal.cli.refusals import ExplainedError
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.foreign_text import as_name, as_word
 
 MAX_MANIFEST_BYTES: Final = 8 << 20
 """No registry accepts a longer manifest."""
@@ -31,7 +31,7 @@ def check_is_no_manifest(path: str, sha256: bytes, name: str) -> None:
     if hashlib.sha256(data).digest() != sha256:
         raise ExplainedError("artifact.other", f"{as_word(path)} changed while it was read", "Run it again.")
     if is_manifest(data):
-        reason = f"{as_word(name)} is the manifest of an image, whose layers nobody would have seen"
+        reason = f"{as_name(name)} is the manifest of an image, whose layers nobody would have seen"
         raise ExplainedError("artifact.image_manifest", reason, "It cannot be released as a file.")
 
 

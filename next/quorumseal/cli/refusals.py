@@ -10,7 +10,7 @@ from typing import Final
 
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Fact, Refusal
-from quorumseal.terminal.foreign_text import as_word, visible
+from quorumseal.terminal.foreign_text import as_name, as_word, visible
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import time_text
@@ -42,7 +42,7 @@ _EXITS: Final = {
     "clock.behind": Exit.CANNOT_TELL,
     "coordinator.unreachable": Exit.CANNOT_TELL,
 }
-_FILE_NAMES: Final = ("document", "kept", "trust", "path", "name")
+_FILE_NAMES: Final = ("document", "kept", "trust", "path")
 _MAX_LISTED: Final = 5
 
 
@@ -97,8 +97,10 @@ def fact_text(name: str, fact: Fact) -> str:
         case datetime():
             return time_text(fact)
         case tuple():
-            listed, more = ", ".join(map(as_word, fact[:_MAX_LISTED])), len(fact) - _MAX_LISTED
+            listed, more = ", ".join(map(as_name, fact[:_MAX_LISTED])), len(fact) - _MAX_LISTED
             return f"{listed} and {more:,} more" if more > 0 else listed
+        case str() if name == "name":
+            return as_name(fact)
         case _:
             return as_word(str(fact)) if name in _FILE_NAMES else visible(str(fact))
 

@@ -11,7 +11,7 @@ from quorumseal.kernel.status import check_fresh
 from quorumseal.proofs.strict_json.values import instant_text
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.foreign_text import as_name, as_word
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import day_text, distance_text, time_text
 
@@ -34,7 +34,7 @@ def draw_verified(screen: Screen, verified: Verified, paths: Sequence[str]) -> N
         screen.say(Mark.WARNING, f"They waived these checks: {', '.join(sorted(waivers))}")
     for file, artifact in zip(verified.files, release.artifacts, strict=True):
         if not f"/{file.path}".endswith(f"/{artifact.name}"):
-            screen.say(Mark.FACT, f"{as_word(file.path)} was approved as {as_word(artifact.name)}")
+            screen.say(Mark.FACT, f"{as_word(file.path)} was approved as {as_name(artifact.name)}")
 
 
 def draw_grounds(screen: Screen, verified: Verified) -> None:

@@ -89,6 +89,8 @@ def lookalike_warning(word: str) -> str:
 
 MAX_FOREIGN_CHARS: Final = 200
 _MARKS_IN_A_ROW: Final = 4
+_MAX_UNBROKEN_CHARS: Final = 50
+"""So much in quotes stays on one line of a usual terminal."""
 _PLAIN_ASCII: Final = re.compile(r"[ -~]*")
 
 
@@ -98,6 +100,14 @@ def as_word(text: str) -> str:
         return shlex.quote(text)
     # $'…' spells out invisible and misleading characters, and is the same word for the shell
     return "$'" + "".join(map(_spelt, os.fsencode(text))) + "'"
+
+
+def as_name(text: str) -> str:
+    """Like ``as_word``, for a name that somebody else chose.  Wrapped, no part of it reads as a sentence."""
+    word = as_word(text)
+    if " " not in text or (word == f"'{text}'" and len(text) <= _MAX_UNBROKEN_CHARS):
+        return word
+    return "$'" + "".join(map(_spelt, os.fsencode(text))).replace(" ", "\\x20") + "'"
 
 
 def _spelt(byte: int) -> str:

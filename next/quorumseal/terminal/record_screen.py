@@ -14,7 +14,7 @@ from quorumseal.record.timeline import REPORTED
 from quorumseal.rules.cases import Ending
 from quorumseal.terminal.findings_screen import draw_findings as draw_findings
 from quorumseal.terminal.findings_screen import draw_shared_findings
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.foreign_text import as_name
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.timeline_screen import draw_timeline
@@ -221,7 +221,7 @@ def _draw_digests(screen: Screen, record: Record) -> None:
     screen.line("Digests")
     screen.facts(
         [
-            *((as_word(each.name), each.digest) for each in (*record.files, *record.evidence)),
+            *((as_name(each.name), each.digest) for each in (*record.files, *record.evidence)),
             *((f"{each.kind} by {each.requester}", each.digest) for each in record.requests),
             ("witnessed by", names_text(record.witnesses)),
         ]

@@ -19,7 +19,7 @@ from quorumseal.rules.calendar import Span
 from quorumseal.rules.cases import Case
 from quorumseal.rules.notes import request_notes
 from quorumseal.terminal.findings_screen import draw_findings
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.foreign_text import as_name
 from quorumseal.terminal.record_screen import draw_list
 from quorumseal.terminal.screen import count_meter, print_json
 from quorumseal.terminal.times import day_text
@@ -186,7 +186,7 @@ def _draw_rows(desk: Desk, rows: Sequence[Row]) -> None:
     screen.say(Mark.WAITING, f"{count} approving again, because a key was revoked.")
     screen.say(Mark.UNKNOWN, "A thief's release would be among them. Sign only what you know.")
     for row in rows:
-        old, files = row.void.request, names_text(as_word(each.name) for each in row.request.artifacts)
+        old, files = row.void.request, names_text(as_name(each.name) for each in row.request.artifacts)
         screen.line()
         screen.line(f"{Release.of(old)}, first asked for by {old.signer} on {day_text(old.signed_at)}")
         screen.add(

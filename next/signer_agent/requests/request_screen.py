@@ -13,7 +13,7 @@ from quorumseal.record.marks import Mark
 from quorumseal.rules.notes import request_notes
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.findings_screen import draw_findings
-from quorumseal.terminal.foreign_text import as_word, visible
+from quorumseal.terminal.foreign_text import as_name, as_word, visible
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text, time_text
 from quorumseal.terminal.words import count_text, names_text
@@ -56,7 +56,7 @@ def _need_words(need: Need) -> str:
 def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str, str]]:
     notes = request_notes(request)
     if request.artifacts:
-        files = names_text((as_word(each.name) for each in request.artifacts), limit=_MAX_SHOWN_FILES)
+        files = names_text((as_name(each.name) for each in request.artifacts), limit=_MAX_SHOWN_FILES)
         yield "files", files if request.action.releases else f"{files}, also in any other version"
     if notes.evidence:
         yield "evidence", names_text((as_word(each.name) for each in notes.evidence), limit=_MAX_SHOWN_FILES)

@@ -15,7 +15,7 @@ from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.statements import Request
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
-from quorumseal.terminal.foreign_text import as_word, visible
+from quorumseal.terminal.foreign_text import as_name, visible
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.words import count_text
 from quorumseal.value import Value
@@ -95,7 +95,7 @@ def check_approvable(files: Files, reject_command: str | None) -> None:
     """Refuse what no option overrides."""
     for each in files.hashed:
         if not each.matches:
-            reason = f"Nothing was signed: {as_word(_source(each))} has other bytes than were requested"
+            reason = f"Nothing was signed: {as_name(_source(each))} has other bytes than were requested"
             next_step = (
                 "Name the right file; or, if yours is right:" if reject_command else "Name the right file."
             )
