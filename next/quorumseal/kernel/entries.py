@@ -7,7 +7,7 @@ from enum import StrEnum
 from itertools import accumulate
 from typing import Annotated, Final, TypeAlias, TypeVar
 
-from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, check_spelling
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.proofs.strict_json.document import JsonValue, canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.objects import (
@@ -21,6 +21,7 @@ from quorumseal.proofs.strict_json.objects import (
     ProductVersion,
 )
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.refusal import require
 from quorumseal.value import field
 
 MAX_CEREMONY_ENTRIES: Final = 1000
@@ -72,9 +73,9 @@ CeremonyEntries: TypeAlias = Annotated[tuple[Entry, ...], Between(2, MAX_CEREMON
 
 
 def read_entry(data: bytes) -> Entry:
-    value = read_json(data, max_bytes=MAX_DOCUMENT_BYTES)
-    check_spelling(value, data)
-    return _read_whole(value, Entry)
+    entry = _read_whole(read_json(data, max_bytes=MAX_DOCUMENT_BYTES), Entry)
+    require(entry.data == data, "format.malformed")  # its one spelling
+    return entry
 
 
 def read_body(entry: Entry, kind: type[_Object]) -> _Object:

@@ -2,6 +2,7 @@
 """What statements name by digest: texts and findings.  Only bytes with that digest are believed."""
 
 from collections.abc import Iterator, Mapping
+from functools import lru_cache
 from typing import Final
 
 from quorumseal.kernel.statements import Approval, Decision
@@ -10,9 +11,10 @@ from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.cases import Case
-from quorumseal.rules.notes import Report, decision_notes, request_notes
+from quorumseal.rules.notes import DecisionNotes, Report, decision_notes, request_notes
 
 MAX_TEXT_CHARS: Final = 4000
+_MAX_REMEMBERED_BYTES: Final = 8 << 10
 MISSING_FINDINGS: Final = Finding(
     code="findings-missing", mark=Mark.ALARM, says="What was found is missing, or cannot be read"
 )
@@ -25,6 +27,12 @@ class Attached:
     def __init__(self, attachments: Mapping[str, Attachment]) -> None:
         self._attachments = attachments
         self._findings: dict[str, tuple[Finding, ...]] = {}
+        self._notes: dict[str, DecisionNotes] = {}
+
+    def notes(self, decision: Decision) -> DecisionNotes:
+        if decision.digest not in self._notes:
+            self._notes[decision.digest] = decision_notes(decision)
+        return self._notes[decision.digest]
 
     def text(self, digest: str | None) -> str | None:
         if digest is None:
@@ -47,20 +55,30 @@ class Attached:
         return tuple(dict.fromkeys(each.code for each in found if each.is_warning))
 
     def _findings_of(self, decision: Decision) -> tuple[Finding, ...]:
-        digest = decision_notes(decision).findings
+        digest = self.notes(decision).findings
         if digest is None and not isinstance(decision, Approval):
             return ()  # a no needs no look at the files
         return self.read_findings(digest)
 
     def read_findings(self, digest: str | None) -> tuple[Finding, ...]:
-        try:
-            return tuple(map(as_others_read_it, read_findings(self._find_content(digest or "") or b"")))
-        except Refusal:
-            return (MISSING_FINDINGS,)
+        content = self._find_content(digest or "") or b""
+        is_usual = len(content) <= _MAX_REMEMBERED_BYTES
+        return _read_remembered(content) if is_usual else _read_as_others(content)
 
     def _find_content(self, digest: str) -> bytes | None:
         found = self._attachments.get(digest)
         return found.content if found is not None and found.digest == digest else None
+
+
+def _read_as_others(content: bytes) -> tuple[Finding, ...]:
+    try:
+        return tuple(map(as_others_read_it, read_findings(content)))
+    except Refusal:
+        return (MISSING_FINDINGS,)
+
+
+_read_remembered: Final = lru_cache(maxsize=1024)(_read_as_others)
+"""The approvers of one release mostly find the same."""
 
 
 def shown_digests(case: Case) -> Iterator[str | None]:

@@ -4,6 +4,7 @@
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from datetime import datetime, timedelta
+from functools import cache
 
 from quorumseal.kernel.ceremony import SignedDecision
 from quorumseal.kernel.policy import Action
@@ -14,7 +15,7 @@ from quorumseal.record.findings import Finding, arrange_findings
 from quorumseal.rules.cases import Case, Ending
 from quorumseal.rules.endings import commits_at, find_ending, last_chance
 from quorumseal.rules.history import History
-from quorumseal.rules.notes import decision_notes, request_notes
+from quorumseal.rules.notes import request_notes
 from quorumseal.rules.state import LogState
 from quorumseal.rules.turns import tally_of, whose_turn
 from quorumseal.value import Value, field
@@ -157,8 +158,9 @@ def _merge_findings(cases: Iterable[Case], attached: Attached) -> tuple[SharedFi
         for signed in case.ceremony.decisions:
             found_by[signed.decision.signer] += attached.findings(signed.decision)
     signers: dict[Finding, list[str]] = defaultdict(list)
+    arrange = cache(arrange_findings)  # most have found the same
     for name, found in sorted(found_by.items()):
-        for finding in arrange_findings(found):  # bounded for each signer, however often they decide
+        for finding in arrange(tuple(found)):  # bounded for each signer, however often they decide
             signers[finding].append(name)
     worst_first = sorted(signers, key=lambda finding: finding.mark.rank)
     return tuple(SharedFinding(finding=each, signed_by=tuple(signers[each])) for each in worst_first)
@@ -183,7 +185,7 @@ def _record_seats(
     def seated(name: str) -> SeatedApproval:
         """A second, calmer approval takes no warning back."""
         decisions = [signed.decision for _, signed in approvals[name]]
-        reasons = [decision_notes(each).reason for each in decisions]
+        reasons = [attached.notes(each).reason for each in decisions]
         return SeatedApproval(
             who=name,
             by_passkey=name in tally.by_passkey,

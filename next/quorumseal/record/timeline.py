@@ -9,7 +9,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval, Decision
 from quorumseal.record.attached import Attached
 from quorumseal.rules.cases import Case, Declared, Ending
-from quorumseal.rules.notes import Extension, Report, decision_notes, request_notes
+from quorumseal.rules.notes import Extension, Report, request_notes
 from quorumseal.value import Value
 
 REPORTED: Final = "reported on the break-glass"
@@ -53,7 +53,7 @@ def events_of(case: Case, kind: str, attached: Attached) -> Iterator[Event]:
             at=logged.entry.at,
             who=decision.signer,
             what=_verb_of(decision, case) + about,
-            wrote=attached.text(decision_notes(decision).reason),
+            wrote=attached.text(attached.notes(decision).reason),
             despite=attached.despite(decision),
         )
     yield from (_event_of_declaration(each, attached) for each in case.declared)

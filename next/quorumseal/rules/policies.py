@@ -5,7 +5,7 @@ from functools import lru_cache
 from typing import Final
 
 from quorumseal.kernel.documents import read_payload
-from quorumseal.kernel.entries import Entry
+from quorumseal.kernel.entries import Entry, read_entry
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.roots import SignedPolicy
 from quorumseal.proofs.strict_json.fields import Fields
@@ -26,7 +26,7 @@ class LoggedPolicy(Value):
 
     @classmethod
     def of(cls, position: int, entry: Entry) -> "LoggedPolicy":
-        return cls(position=position, entry=entry, signed=SignedPolicy.read(Fields(entry.body)))
+        return cls(position=position, entry=entry, signed=_read_signed(entry.data))
 
     @property
     def policy(self) -> Policy:
@@ -35,6 +35,11 @@ class LoggedPolicy(Value):
     @property
     def root(self) -> Root:
         return read_root(self.signed.roots[-1].payload)
+
+
+@lru_cache(maxsize=MAX_REMEMBERED_POLICIES)
+def _read_signed(entry: bytes) -> SignedPolicy:
+    return SignedPolicy.read(Fields(read_entry(entry).body))
 
 
 @lru_cache(maxsize=MAX_REMEMBERED_POLICIES)

@@ -55,10 +55,11 @@ class Fields:
             raise FormatError(f"{self.path(name)} is missing") from None
 
     def text(self, name: str) -> str:
-        value = self.value(name)
-        if not isinstance(value, str):
-            raise self.invalid_field(name, "a text")
-        return value
+        self._read.add(name)
+        if isinstance(value := self._values.get(name), str):
+            return value
+        self.value(name)  # refuses one that is missing
+        raise self.invalid_field(name, "a text")
 
     def require_constant(self, name: str, expected: str) -> None:
         if self.value(name) != expected:

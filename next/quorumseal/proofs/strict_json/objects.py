@@ -52,16 +52,15 @@ class Between(Value, kw_only=False):
 def text_format(parse: Callable[[str], Any], write: Callable[[Any], str] = str) -> FieldFormat:
     """Return the format of a text that ``parse`` checks.  Its refusals get the path of the field."""
 
-    def read(text: str, fields: Fields, name: str) -> Any:
+    def read(fields: Fields, name: str, listed: str | None = None) -> Any:
+        text = fields.text(name) if listed is None else listed
         try:
             return parse(text)
         except FormatError as error:
             raise FormatError(f"{fields.path(name)}: {error.facts['detail']}") from None
 
     return FieldFormat(
-        lambda fields, name: read(fields.text(name), fields, name),
-        write,
-        lambda fields, name: [read(text, fields, name) for text in fields.texts(name)],
+        read, write, lambda fields, name: [read(fields, name, each) for each in fields.texts(name)]
     )
 
 
