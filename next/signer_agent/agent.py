@@ -3,7 +3,7 @@
 
 import sys
 from argparse import ArgumentParser, Namespace
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import cached_property
@@ -20,7 +20,7 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record, digests_to_read, make_record
 from quorumseal.refusal import Refusal
-from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.attachments import MAX_TEXT_BYTES, Attachment
 from quorumseal.rules.cases import cases_of
 from quorumseal.rules.history import History
 from quorumseal.rules.state import LogState
@@ -32,7 +32,7 @@ from quorumseal.wire.parcels import Item
 from signer_agent.home.home import Home
 from signer_agent.parcel_link import ParcelLink
 from signer_agent.replica import troubles
-from signer_agent.replica.attachments import Patience, all_attachments, find_attachments
+from signer_agent.replica.attachments import MAX_FETCHED_BYTES, Patience, all_attachments, find_attachments
 from signer_agent.replica.database import ReplicaFile
 from signer_agent.replica.intake import Affiliation, read_log
 from signer_agent.replica.journal import Journal, KeptStatement
@@ -196,6 +196,23 @@ class Agent:
             )
         attachments = self.attachments(digests_to_read(cases))
         return make_record(cases, state, self.history, attachments, at=datetime.now(UTC))
+
+    def records(self, releases: Iterable[tuple[str, str]]) -> list[Record]:
+        """Return those of known releases, with one question for all their attachments."""
+        state, found = self.state, [cases_of(self.history, *each) for each in releases]
+        wanted = [digests_to_read(cases) for cases in found]
+        is_small = sum(map(len, wanted)) * MAX_TEXT_BYTES <= MAX_FETCHED_BYTES  # so none crowds another out
+        shared = self.attachments(frozenset().union(*wanted)) if is_small else None
+        return [
+            make_record(
+                cases,
+                state,
+                self.history,
+                self.attachments(own) if shared is None else shared,
+                at=datetime.now(UTC),
+            )
+            for cases, own in zip(found, wanted, strict=True)
+        ]
 
     def copy(self) -> Iterator[Item]:
         """Yield the replica as a parcel's items: all logs, the attachments, and proofs of forks."""

@@ -36,7 +36,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(arguments: Namespace) -> int:
     with open_desk(arguments, needs_coordinator=False) as desk:
         releases = _order_releases(desk, arguments.product, arguments.limit + 1)
-        records = [desk.record(each) for each in releases[: arguments.limit]]
+        records = desk.agent.records(releases[: arguments.limit])
         records.sort(key=lambda each: not each.awaits(desk.name))
         has_more = len(releases) > len(records)
         if desk.as_json:

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from quorumseal.rules.attachments import SALT_BYTES, Attachment
 from quorumseal.rules.notes import RequestNotes
 from quorumseal.value import replace
 from quorumseal.wire.invitations import Invitation
@@ -52,6 +53,17 @@ def test_a_longer_log_is_not_read_more(people: People, monkeypatch: pytest.Monke
             patch.setattr(Replica, "find", counting)
             people.run(who, line)
     assert counts[0] == counts[1] > 0
+
+
+def test_list_asks_once_for_the_texts_of_all_releases(people: People) -> None:
+    for version in "1.0", "2.0":
+        reason = Attachment.of(f"Why {version}".encode(), salt=bytes(SALT_BYTES))
+        people.link.attachments[reason.digest] = reason
+        notes = RequestNotes(deadline=people.office.now + DAY, reason=reason.digest)
+        people.office.ask(version=version, notes=notes.to_json())
+    shown = people.run("bob", "list --json").json["releases"]
+    assert [each["requests"][0]["reason"] for each in shown] == ["Why 1.0", "Why 2.0"]
+    assert people.link.calls.count("attachments") == 1
 
 
 def test_without_the_coordinator_they_say_so_and_only_wait_cannot_tell(people: People) -> None:
@@ -132,6 +144,7 @@ def test_slow_attachments_delay_a_list_once_and_not_for_each_release(
         office.approve(office.ask(version=version, notes=notes.to_json()))
     clock = SimpleNamespace(monotonic=lambda: 10 * calls.count("attachments"))
     monkeypatch.setattr("signer_agent.replica.attachments.time", clock)
+    monkeypatch.setattr("signer_agent.agent.MAX_FETCHED_BYTES", 0)  # as in a long list, each asks by itself
     assert (len(listed(people, "bob")), calls.count("attachments")) == (6, 4)
 
 
