@@ -96,6 +96,12 @@ def load_case(history: History, request: str, *, before: int | None = None) -> C
     return reduce(_continue, found[1:], first)
 
 
+def resume_case(history: History, case: Case, position: int) -> Case:
+    """Return a case as it stands, from how it stood before a position."""
+    found = history.find(labels.ceremony(case.request.digest))
+    return reduce(_continue, (each for each in found if each.position >= position), case)
+
+
 def _continue(case: Case, logged: Logged) -> Case:
     entry = logged.entry
     match entry.type:

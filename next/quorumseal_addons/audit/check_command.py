@@ -11,7 +11,7 @@ from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.words import names_text
-from quorumseal_addons.audit.answers.summary import find_gaps, summarise, summary_json
+from quorumseal_addons.audit.answers.summary import Summary, find_gaps, summarise, summary_json
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.examination.comparison import judge_forks
 from quorumseal_addons.audit.pack import find_defects, read_manifest
@@ -40,9 +40,10 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(arguments: Namespace) -> int:
     source = Source.of(arguments)
     with open_audit(source, arguments) as audit:
-        defects = _check_pack(audit, source.copy) if source.copy and source.is_pack else None
+        defects, summary = _check_pack(audit, source.copy) if source.copy and source.is_pack else (None, None)
         agree = compare_with(audit, arguments.against)
-        summary = summarise(audit)
+        if summary is None or arguments.against:
+            summary = summarise(audit)
         code = Exit.CANNOT_TELL if find_gaps(audit) else Exit.DONE
         code = Exit.REFUSED if defects or summary.count else code
         if arguments.json:
@@ -68,8 +69,9 @@ def run(arguments: Namespace) -> int:
     return code
 
 
-def _check_pack(audit: Audit, folder: str) -> list[str]:
-    """A pack is judged by its own period, whatever else is asked of its log."""
+def _check_pack(audit: Audit, folder: str) -> tuple[list[str], Summary | None]:
+    """A pack is judged by its own period.  Return its summary too, unless another period is asked about."""
     own = Audit(audit.replay, read_manifest(folder).period)
     judge_forks(own, audit.replay.forks, "this copy")
-    return find_defects(own, folder)
+    defects, summary = find_defects(own, folder)
+    return defects, summary if own.period == audit.period else None

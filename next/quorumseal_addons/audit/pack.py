@@ -12,7 +12,7 @@ from collections.abc import Iterable, Iterator
 from itertools import chain, islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Annotated, Final
+from typing import Annotated, Final, TextIO
 
 from quorumseal.cli.files import open_plain_file, read_bytes, reading
 from quorumseal.cli.refusals import ExplainedError
@@ -26,9 +26,14 @@ from quorumseal.terminal.screen import count_meter
 from quorumseal.value import plain
 from quorumseal.wire.parcels import Item, read_parcel, write_parcel
 from quorumseal_addons.audit.answers.questions import QUESTIONS, SAMPLE
-from quorumseal_addons.audit.answers.release_answers import draw_sample, releases_in
-from quorumseal_addons.audit.answers.rows import write_csv
-from quorumseal_addons.audit.answers.summary import Summary, summarise, summary_json
+from quorumseal_addons.audit.answers.release_answers import (
+    describe_release,
+    draw_sample,
+    record_of,
+    releases_in,
+)
+from quorumseal_addons.audit.answers.rows import AuditRow, write_csv
+from quorumseal_addons.audit.answers.summary import Summary, ask_headed, summarise, summary_json
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.examination.period import Period
 from quorumseal_addons.audit.examination.scratch import Content
@@ -84,15 +89,17 @@ def read_pack(folder: str) -> Iterator[Item]:
 
 def write_pack(audit: Audit, sample: Draw | None, folder: Path) -> Summary:
     """Fill an empty folder.  The audit must have been asked nothing, or the pack gets more attachments."""
-    summary = summarise(audit)
+    answered = ask_headed(audit)
+    summary = summarise(audit, answered)
     _write(folder / MANIFEST, [write_file(PackManifest(period=audit.period, sample=sample)).decode()])
     _write(folder / "summary.json", [json.dumps(summary_json(summary, audit), indent=2), "\n"])
+    known = {**answered, "releases": _write_records(audit, folder / "records.jsonl", summary.releases)}
     for name, (topic, answer) in QUESTIONS.items():
-        _write(folder / "tables" / f"{name}.csv", write_csv(topic.columns.split(), answer(audit)))
+        rows = known[name] if name in known else answer(audit)
+        _write(folder / "tables" / f"{name}.csv", write_csv(topic.columns.split(), rows))
     if sample is not None:
         drawn = draw_sample(audit, sample.seed, sample.size)
         _write(folder / "tables" / "sample.csv", write_csv(SAMPLE.columns.split(), drawn))
-    _write(folder / "records.jsonl", _write_records(audit, summary.releases))
     for case in audit.committed(audit.cases(labels.COMMITS)):
         if case.is_witnessed:
             # Two bundles of one version have one name, and ``verify`` goes by that.
@@ -112,24 +119,32 @@ def write_pack(audit: Audit, sample: Draw | None, folder: Path) -> Summary:
     return summary
 
 
-def _write_records(audit: Audit, total: int) -> Iterator[str]:
+def _write_records(audit: Audit, path: Path, total: int) -> Iterator[AuditRow]:
+    """Yield the row of each release as its record is written, so that no record is made twice."""
     show = count_meter("Writing records")
-    for done, each in enumerate(releases_in(audit), 1):
-        yield json.dumps(plain(audit.record(each.first_request.product, each.first_request.version))) + "\n"
-        show(done, total)
+    with _create(path) as file:
+        for done, each in enumerate(releases_in(audit), 1):
+            record = record_of(each, audit)
+            file.write(json.dumps(plain(record)) + "\n")
+            yield describe_release(each, record, audit)
+            show(done, total)
 
 
 def _write(path: Path, pieces: Iterable[str]) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True)
-    with path.open("x", encoding="utf-8", newline="") as file:
+    with _create(path) as file:
         file.writelines(pieces)
 
 
-def find_defects(audit: Audit, folder: str) -> list[str]:
-    """Return what is wrong with the pack from which this audit was replayed."""
+def _create(path: Path) -> TextIO:
+    path.parent.mkdir(parents=True, exist_ok=True)
+    return path.open("x", encoding="utf-8", newline="")
+
+
+def find_defects(audit: Audit, folder: str) -> tuple[list[str], Summary]:
+    """Return what is wrong with the pack from which this audit was replayed, and its true summary."""
     with reading(folder), TemporaryDirectory(prefix="quorumseal-") as scratch:
         true, given = Path(scratch), Path(folder)
-        write_pack(audit, read_manifest(folder).sample, true)
+        summary = write_pack(audit, read_manifest(folder).sample, true)
         expected = sorted(_list_files(true))
         known = set(expected)
         strange = islice((name for name in _list_files(given) if name not in known), _MAX_STRANGE_FILES)
@@ -140,7 +155,7 @@ def find_defects(audit: Audit, folder: str) -> list[str]:
                 defects.append(f"{name} is missing")
             elif path.stat().st_size != (true / name).stat().st_size or _hash(path) != _hash(true / name):
                 defects.append(f"{name} does not say what follows from the log")
-    return defects
+    return defects, summary
 
 
 def _list_files(folder: Path, depth: int = 2) -> Iterator[str]:

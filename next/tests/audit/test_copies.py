@@ -3,6 +3,7 @@
 
 import json
 import shutil
+from collections import Counter
 from collections.abc import Callable
 from copy import deepcopy
 from hashlib import sha256
@@ -11,13 +12,17 @@ from pathlib import Path
 import pytest
 
 from quorumseal.kernel.documents import write_file
+from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.status import StatusFile
 from quorumseal.proofs.log.note import sign_checkpoint
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.publication import make_status
 from quorumseal.value import replace
 from quorumseal.wire.link import LogPage
 from quorumseal.wire.parcels import ForkProof, Item, read_parcel, write_parcel
+from quorumseal_addons.audit.examination import scratch
 from tests.audit.desk import AuditedOffice, ask, check, hand_over, run
 from tests.audit.years import eventful
 from tests.stage.documents import GOOD, HOUR, rejection, sign
@@ -95,6 +100,26 @@ def test_a_pack_has_only_the_texts_that_its_period_needs() -> None:
     assert (answer["pack_defects"], answer["releases"]) == ([], 3)
     beyond = run("audit check pack --trust trust.json --until 2024-02 --json").json
     assert (beyond["pack_defects"], beyond["counts"]["missing"], len(beyond["doubts"])) == ([], 0, 1)
+
+
+def test_to_check_a_pack_verifies_each_statement_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    run(f"audit export pack --log {hand_over(released('1.0'))}")
+    verified, is_signed_by = Counter[bytes](), Envelope.is_signed_by
+
+    def counting(envelope: Envelope, key: PublicKey) -> bool:
+        verified[envelope.payload] += Approval.TYPE.encode() in envelope.payload
+        return is_signed_by(envelope, key)
+
+    monkeypatch.setattr(Envelope, "is_signed_by", counting)
+    assert run("audit check pack --trust trust.json").exit == 0
+    assert max(verified.values()) == 1
+
+
+@pytest.mark.slow
+def test_a_pack_does_not_depend_on_how_much_stays_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+    run(f"audit export pack --log {hand_over(eventful())}")
+    monkeypatch.setattr(scratch, "MAX_REMEMBERED_BYTES", 10_000)
+    assert run("audit check pack --trust trust.json --json").json["pack_defects"] == []
 
 
 def rewrite(name: str, old: str, new: str) -> Callable[[Path], object]:

@@ -15,7 +15,7 @@ from quorumseal.record.marks import Mark
 from quorumseal.record.record import State
 from quorumseal.rules import labels
 from quorumseal.rules.blocks import all_blocks
-from quorumseal.rules.cases import Case, load_case
+from quorumseal.rules.cases import Case
 from quorumseal.rules.history import Logged
 from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.statements import read_statement
@@ -180,7 +180,7 @@ def _list_statements(key: str, audit: Audit) -> Iterator[AuditRow]:
         if not audit.period.has(logged.entry.at):
             continue
         said = read_statement(read_body(logged.entry, Envelope).payload)
-        case = load_case(audit.store, request) if (request := request_of(said)) else None
+        case = audit.store.case(request) if (request := request_of(said)) else None
         says, is_needed, is_void = f"{said.signer}'s {statement_noun(said)}", False, False
         if case is not None:
             says += f": {request_text(case.request)}"

@@ -11,10 +11,10 @@ from quorumseal.governance.words import fingerprint
 from quorumseal.kernel.statements import Approval, Request
 from quorumseal.kernel.tally import count
 from quorumseal.record.marks import Mark
+from quorumseal.record.record import Record
 from quorumseal.record.requests import RequestRecord
 from quorumseal.rules import labels
-from quorumseal.rules.cases import Ending, load_case, release_name
-from quorumseal.rules.notes import decision_notes
+from quorumseal.rules.cases import Ending, release_name
 from quorumseal.rules.standing import standing_of
 from quorumseal.terminal.verdict_line import Viewer, verdict_words
 from quorumseal.terminal.words import count_text, names_text
@@ -44,7 +44,7 @@ def releases_in(audit: Audit) -> Iterator[DatedRelease]:
 
 
 def list_releases(audit: Audit) -> Iterator[AuditRow]:
-    return (_describe(each, audit) for each in releases_in(audit))
+    return (describe_release(each, record_of(each, audit), audit) for each in releases_in(audit))
 
 
 def draw_sample(audit: Audit, seed: str, size: int) -> Iterator[AuditRow]:
@@ -55,12 +55,15 @@ def draw_sample(audit: Audit, seed: str, size: int) -> Iterator[AuditRow]:
         return sha256(text.encode(errors="surrogateescape")).hexdigest()
 
     for each in nsmallest(size, (each for each in releases_in(audit) if each.was_approved), key=rank):
-        row = _describe(each, audit)
+        row = describe_release(each, record_of(each, audit), audit)
         yield replace(row, cells={**row.cells, "rank": rank(each)})
 
 
-def _describe(release: DatedRelease, audit: Audit) -> AuditRow:
-    record = audit.record(release.first_request.product, release.first_request.version)
+def record_of(release: DatedRelease, audit: Audit) -> Record:
+    return audit.record(release.first_request.product, release.first_request.version)
+
+
+def describe_release(release: DatedRelease, record: Record, audit: Audit) -> AuditRow:
     name, main = release_name(release.first_request), record.request(record.main)
     mark, words = verdict_words(record, Viewer())
     approvals = tuple(f"{role}: {', '.join(names)}" for role, names in _seats_of(main, audit) if names)
@@ -87,7 +90,7 @@ def _seats_of(request: RequestRecord, audit: Audit) -> list[tuple[str, list[str]
     """A record seats those who count today.  An auditor asks who approved it then."""
     if request.ending is not Ending.COMMITTED or not request.missing:
         return [(role.role, [each.who for each in role.signed]) for role in request.seats]
-    case = load_case(audit.store, request.digest)
+    case = audit.store.case(request.digest)
     ceremony, void_keys = case.ceremony, standing_of(case, audit.state, audit.store, at=audit.at).void_keys
     void = {each.decision.signer for each in ceremony.decisions if each.key.id in void_keys}
     return [
@@ -107,7 +110,7 @@ def list_decisions(audit: Audit) -> Iterator[AuditRow]:
             verb, despite = "approved" if is_yes else "rejected", attached.despite(said)
             # A signer may name any role; only those that the policy gives them are told.
             roles = tuple(sorted(said.roles & case.ceremony.policy.roles_held(said.signer, signed.key)))
-            reason = attached.text(decision_notes(said).reason)
+            reason = attached.text(attached.notes(said).reason)
             named = [each for each in roles if each != EVERYONE]
             how = f" for {names_text(named)}" if named else ""
             how += f", despite {count_text(len(despite), 'warning')}" if despite else ""

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Was any rule bent?  The rows that want an explanation, of all questions; and how far the answer reaches."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Final
 
 from quorumseal.record.marks import Mark
@@ -37,16 +37,19 @@ class Summary(Value):
         return min(marks, key=lambda each: each.rank, default=Mark.PROVED)
 
 
-def summarise(audit: Audit) -> Summary:
-    audit.fetch_texts()
+def summarise(audit: Audit, answered: Mapping[str, Sequence[AuditRow]] | None = None) -> Summary:
+    """``answered`` is what ``ask_headed`` has returned, if the caller needs all rows too."""
     found = {
-        name: tuple(
-            sorted((row for row in answer(audit) if row.needs_explaining), key=lambda row: row.mark.rank)
-        )
-        for name, (topic, answer) in QUESTIONS.items()
-        if topic.heading
+        name: tuple(sorted((row for row in rows if row.needs_explaining), key=lambda row: row.mark.rank))
+        for name, rows in (answered or ask_headed(audit)).items()
     }
     return Summary(releases=sum(1 for _ in releases_in(audit)), to_explain=found)
+
+
+def ask_headed(audit: Audit) -> dict[str, Sequence[AuditRow]]:
+    """Answer the questions that have a heading.  They are about exceptions, so their rows are few."""
+    audit.fetch_texts()
+    return {name: list(answer(audit)) for name, (topic, answer) in QUESTIONS.items() if topic.heading}
 
 
 def find_gaps(audit: Audit) -> list[str]:

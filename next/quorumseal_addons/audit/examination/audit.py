@@ -13,7 +13,7 @@ from quorumseal.record.attached import Attached
 from quorumseal.record.record import Record, digests_to_read, make_record
 from quorumseal.rules import labels
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.cases import Case, cases_of, load_case
+from quorumseal.rules.cases import Case
 from quorumseal.rules.policies import LoggedPolicy
 from quorumseal.rules.terms import terms_of
 from quorumseal.rules.witnessing import open_sighting
@@ -83,14 +83,14 @@ class Audit:
         return self.load(each.entry.ceremony or "" for each in self.store.scan(label))
 
     def load(self, requests: Iterable[str]) -> Iterator[Case]:
-        return (load_case(self.store, each) for each in dict.fromkeys(requests))
+        return map(self.store.case, dict.fromkeys(requests))
 
     def committed(self, cases: Iterable[Case]) -> Iterator[Case]:
         """Yield those that were committed in the period."""
         return (each for each in cases if each.is_committed and self.period.has(each.chain[-1].entry.at))
 
     def record(self, product: str, version: str) -> Record:
-        cases = cases_of(self.store, product, version)
+        cases = list(self.cases(labels.requests(product, version)))
         return make_record(
             cases, self.state, self.store, self.attachments(digests_to_read(cases)), at=self.at
         )

@@ -137,6 +137,7 @@ class Replay:
                 self._index(*said, entry)
             case EntryType.COMMIT | EntryType.ABORT:
                 self.conduct.judge_ending(entry, before)
+                self.store.keep_ended(before.open[entry.ceremony or ""], before.size)
             case EntryType.POLICY:
                 self.conduct.judge_policy(before, folded.state)
             case EntryType.NOTE:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A store for one replay.  It is a nameless file, so a log of any length needs little memory."""
+"""A store for one replay.  It is a nameless file, so a log of any length needs bounded memory."""
 
 import sqlite3
 from collections import OrderedDict
@@ -7,18 +7,23 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from datetime import UTC, datetime
 from enum import StrEnum
+from functools import lru_cache
 from typing import Final
 
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.entries import read_entry
 from quorumseal.proofs.strict_json.document import MAX_INTEGER
 from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.cases import Case, load_case, resume_case
 from quorumseal.rules.history import Logged
 from quorumseal.value import Value
 
-_MAX_CACHED_ENTRIES: Final = 2000
-_MAX_CACHED_BYTES: Final = 8 << 10
-"""Of one entry."""
+MAX_REMEMBERED_BYTES: Final = 24 << 20
+"""Of the entries that also stay in memory as they were read: some 1,000 releases with 16 approvals each."""
+_BYTES_PER_VALUE: Final = 16
+_MAX_RECENT_BYTES: Final = 8 << 10
+_read_recent: Final = lru_cache(maxsize=512)(read_entry)
+"""For older entries that are asked for again and again, such as a policy."""
 _TABLES: Final = """
     PRAGMA journal_mode = OFF;
     CREATE TABLE entries (position INTEGER PRIMARY KEY, data BLOB);
@@ -54,7 +59,10 @@ class Scratch:
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._run = database.execute
-        self._cached: OrderedDict[int, Logged] = OrderedDict()
+        self._remembered: OrderedDict[int, Logged] = OrderedDict()
+        self._remembered_bytes = 0
+        self._ended: dict[str, tuple[Case, int]] = {}
+        """Each case as it stood before its end, and where that is, while its request is remembered."""
         database.executescript(_TABLES)
 
     def add(self, logged: Logged, labels: Iterable[str]) -> None:
@@ -62,6 +70,16 @@ class Scratch:
         for label in labels:
             self.label(logged.position, label)
         self._remember(logged)
+
+    def keep_ended(self, case: Case, position: int) -> None:
+        """Spare every question the signatures that the replay has verified."""
+        if case.chain[0].position in self._remembered:
+            self._ended[case.request.digest] = case, position
+
+    def case(self, request: str) -> Case:
+        return (
+            resume_case(self, *self._ended[request]) if request in self._ended else load_case(self, request)
+        )
 
     def label(self, position: int, label: str) -> None:
         self._run("INSERT OR IGNORE INTO labels VALUES (?, ?)", (label, position))
@@ -83,19 +101,20 @@ class Scratch:
         return (data for (data,) in self._run(query, (start, end)))
 
     def _load(self, position: int) -> Logged:
-        if position in self._cached:
-            self._cached.move_to_end(position)
-            return self._cached[position]
-        return self._remember(
-            Logged(position=position, entry=read_entry(*self.entries(position, position + 1)))
-        )
+        if position in self._remembered:
+            return self._remembered[position]
+        (data,) = self.entries(position, position + 1)
+        read = _read_recent if len(data) <= _MAX_RECENT_BYTES else read_entry
+        return Logged(position=position, entry=read(data))
 
-    def _remember(self, logged: Logged) -> Logged:
-        if len(logged.entry.data) <= _MAX_CACHED_BYTES:
-            self._cached[logged.position] = logged
-        if len(self._cached) > _MAX_CACHED_ENTRIES:
-            self._cached.popitem(last=False)
-        return logged
+    def _remember(self, logged: Logged) -> None:
+        """The newest stay.  If questions could push them out, each pass over a long log would find none."""
+        self._remembered[logged.position] = logged
+        self._remembered_bytes += _weigh(logged)
+        while self._remembered_bytes > MAX_REMEMBERED_BYTES:
+            _, oldest = self._remembered.popitem(last=False)
+            self._remembered_bytes -= _weigh(oldest)
+            self._ended.pop(oldest.entry.ceremony or "", None)
 
     def mention(self, mention: Mention) -> None:
         row = mention.at.timestamp(), mention.signer, mention.request, str(mention.content), mention.digest
@@ -122,6 +141,12 @@ class Scratch:
         """Yield those that some answer rests on; a pack has no others."""
         query = "SELECT data FROM used JOIN attachments USING (digest) ORDER BY used.digest"
         return (Attachment(data=data) for (data,) in self._run(query))
+
+
+def _weigh(logged: Logged) -> int:
+    """A value of three bytes takes twenty times that once it is read, so values count beside bytes."""
+    data = logged.entry.data
+    return len(data) + _BYTES_PER_VALUE * sum(map(data.count, b",[{"))
 
 
 @contextmanager
