@@ -9,6 +9,7 @@ from functools import partial
 from math import inf
 from pathlib import Path
 
+from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.history import History
@@ -26,6 +27,7 @@ class HostingAgent:
     def __init__(self, open_one: Callable[[], Agent]) -> None:
         self._open_one = open_one
         self._agents: dict[threading.Thread, Agent] = {}
+        self._troubles: dict[tuple[str, str], ExplainedError | None] = {}
 
     @property
     def _agent(self) -> Agent:
@@ -51,6 +53,11 @@ class HostingAgent:
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
         self._agent.send(envelope, attachments)
+
+    def report(self, add_on: str, about: str, trouble: ExplainedError | None) -> bool:
+        before = self._troubles.get((add_on, about))
+        self._troubles[add_on, about] = trouble
+        return str(before) != str(trouble)
 
     def entries(self, position: int) -> Iterator[bytes]:
         replica = self._agent.replica

@@ -100,7 +100,12 @@ class Answers:
         digest = check_digest(request.request) if request.request else None
         found = await turn.in_thread(partial(self._published, digest))
         return wire.GetPublishedResponse(
-            bundle_name=found.bundle_name, bundle=found.bundle, status=found.status, places=found.places
+            bundle_name=found.bundle_name,
+            bundle=found.bundle,
+            status=found.status,
+            places=found.places,
+            beside=dict(found.beside),
+            undelivered={each.add_on: each.trouble for each in found.undelivered},
         )
 
     async def _read_log(self, request: wire.ReadLogRequest, turn: Turn) -> Message:

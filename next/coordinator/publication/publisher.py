@@ -3,7 +3,7 @@
 
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
@@ -12,17 +12,21 @@ from coordinator.log.head import Head
 from coordinator.process.threads import Worker
 from coordinator.publication.documents import STATUS_NAME, StatusSigner, write_bundle
 from coordinator.publication.folder import PublicFolder
+from coordinator.publication.shelf import Shelf, files_beside
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.writer import Writer
+from quorumseal.artifacts.beside import write_beside
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import Refusal
 from quorumseal.rules.cases import load_case
 from quorumseal.rules.publication import bundle_name, witnessed_since
+from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.witnessing import Witnessing
-from quorumseal.wire.link import Published
+from quorumseal.wire.link import Published, Undelivered
 
 MAX_DELIVERY_WAIT_SECONDS: Final = 2.0
+MAX_NAMED_TROUBLES: Final = 8
 _BOOKMARK_NAME: Final = ".quorumseal-delivered"
 _ENTRIES_PER_READ: Final = 500
 _IDLE_SECONDS: Final = 10.0
@@ -35,7 +39,7 @@ class Publisher:
 
     def __init__(self, writer: Writer, folders: Sequence[Path]) -> None:
         self._writer = writer
-        self._statuses = StatusSigner(writer)
+        self._statuses, self.shelf = StatusSigner(writer), Shelf(writer)
         self._deliveries = [
             Delivery(writer, self._statuses, PublicFolder(path.absolute())) for path in folders
         ]
@@ -50,21 +54,42 @@ class Publisher:
             delivery.worker.close(seconds=MAX_DELIVERY_WAIT_SECONDS)
 
     def obstacles(self) -> list[ExplainedError]:
-        return [*filter(None, (delivery.obstacle for delivery in self._deliveries))]
+        of_add_ons = list(self.shelf.troubles.values())[:MAX_NAMED_TROUBLES]
+        return [*filter(None, (delivery.obstacle for delivery in self._deliveries)), *of_add_ons]
+
+    def put_beside(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
+        self.shelf.put_files(add_on, release, files)
+        for delivery in self._deliveries:
+            delivery.bring_beside(release)
 
     def get_published(self, request: str | None) -> Published:
         """Return the bundle of a witnessed ceremony with the status file; for None, the status file alone."""
         head, status = self._statuses.find_status()
         if head is None or status is None:
             raise Refusal("status.missing")
-        name, bundle = "", b""
+        name, bundle, beside, undelivered = "", b"", dict[str, bytes](), tuple[Undelivered, ...]()
         if request is not None:
             with self._writer.storage.reading(head.state.size) as transaction:
                 case = load_case(transaction, request)
                 name, bundle = bundle_name(case), write_bundle(case, transaction)
+                stands = case.request.action.releases and (
+                    standing_of(case, head.state, transaction, at=self._writer.clock.now()).condition
+                    is Condition.GOOD
+                )
+            if stands:
+                undelivered = self.shelf.find_undelivered(case)  # first: what it calls delivered is there
+                with self._writer.storage.reading() as transaction:
+                    beside |= files_beside(transaction, case.release)
         end = time.monotonic() + MAX_DELIVERY_WAIT_SECONDS
         places = (each.find_place(head, name, bundle, until=end) for each in self._deliveries)
-        return Published(bundle_name=name, bundle=bundle, status=status, places=tuple(filter(None, places)))
+        return Published(
+            bundle_name=name,
+            bundle=bundle,
+            status=status,
+            places=tuple(filter(None, places)),
+            beside=tuple(beside.items()),
+            undelivered=undelivered,
+        )
 
 
 class Delivery:
@@ -80,7 +105,7 @@ class Delivery:
         self.obstacle: ExplainedError | None = None
         self._witnessing: Witnessing | None = None
         self._reached = 0
-        self._moved = threading.Condition()
+        self._moved, self._writing_beside = threading.Condition(), threading.Lock()
 
     def wake(self, head: Head) -> None:
         """Most entries are decisions, which change nothing that is published."""
@@ -100,6 +125,13 @@ class Delivery:
             if self._reached >= head.state.size and (not name or self._folder.has(name, bundle)):
                 return str(self._folder.path / (name or STATUS_NAME))
         return None
+
+    def bring_beside(self, release: str) -> None:
+        """Make the add-ons' folders of a release what the database has."""
+        with self._writing_beside:
+            with self._writer.storage.reading() as transaction:
+                files = files_beside(transaction, release)
+            write_beside(str(self._folder.path), release, files.items())
 
     def _work(self) -> float:
         if not self._writer.is_serving or self._writer.find_reason_not_to_sign():
@@ -134,6 +166,8 @@ class Delivery:
                 bookmark = _bookmark_at(transaction, end)
             for name, bundle in bundles:
                 self._folder.add(name, bundle)
+            for case in cases:
+                self.bring_beside(case.release)
             if bundles or end < head.state.size:
                 self._folder.replace(_BOOKMARK_NAME, bookmark)
             position = end

@@ -4,6 +4,7 @@
 import threading
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from datetime import datetime
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -13,6 +14,7 @@ from coordinator.log.head import Head, load_head
 from coordinator.process.limits import Limits
 from coordinator.publication.publisher import Publisher
 from coordinator.writer.writer import Writer
+from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.entries import read_entry
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -31,7 +33,15 @@ class CoordinatorHost:
     def __init__(self, writer: Writer, publisher: Publisher, settings_file: Path) -> None:
         self.settings_file, self._writer, self._publisher = settings_file, writer, publisher
         self._grown, self._seen = threading.Condition(), threading.local()
+        self._shelf = publisher.shelf
         writer.watch(self._wake)
+
+    @property
+    def is_serving(self) -> bool:
+        return self._writer.is_serving
+
+    def now(self) -> datetime:
+        return self._writer.clock.now()
 
     @contextmanager
     def log(self, *, wait_seconds: float = 0) -> Iterator[tuple[LogState, History]]:
@@ -68,11 +78,25 @@ class CoordinatorHost:
         return self._publisher.get_published(request)
 
     def recall(self, add_on: str, name: str) -> bytes | None:
-        with self._writer.storage.reading() as transaction:
-            return transaction.find_paper(f"add-on {add_on}", name)
+        return self._shelf.recall(add_on, name)
 
     def remember(self, add_on: str, name: str, data: bytes | None) -> None:
-        self._writer.run(lambda batch: batch.transaction.put_paper(f"add-on {add_on}", name, data)).result()
+        self._shelf.remember(add_on, name, data)
+
+    def expect(self, add_on: str) -> None:
+        with self._grown:
+            self._shelf.expected |= {add_on}
+
+    def put_beside(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
+        self._publisher.put_beside(add_on, release, files)
+
+    def report(self, add_on: str, about: str, trouble: ExplainedError | None) -> bool:
+        before = self._shelf.troubles.get((add_on, about))
+        if trouble is None:
+            self._shelf.troubles.pop((add_on, about), None)
+        else:
+            self._shelf.troubles[add_on, about] = trouble
+        return str(before) != str(trouble)
 
     def _size(self) -> int:
         head = self._writer.head

@@ -23,6 +23,7 @@ from quorumseal.cli.files import read_bytes, replace_file
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.refusal import Refusal
+from quorumseal.seams.host import ADD_ON_FAILED
 from quorumseal.value import Value
 
 _ADDRESS_FILE: Final = "health-address"
@@ -54,7 +55,9 @@ class Monitor:
             def do_GET(self) -> None:
                 if self.path == "/health":
                     now = health()
-                    status = HTTPStatus.SERVICE_UNAVAILABLE if now.faults else HTTPStatus.OK
+                    # Whoever restarts a coordinator that is ill must not do so for an add-on.
+                    is_ill = any(each.code != ADD_ON_FAILED for each in now.faults)
+                    status = HTTPStatus.SERVICE_UNAVAILABLE if is_ill else HTTPStatus.OK
                     self.answer(status, "application/json", _write_health(now, settings))
                 elif self.path == "/metrics" and settings.metrics is not None:
                     self.answer(HTTPStatus.OK, "text/plain; version=0.0.4; charset=utf-8", metrics())

@@ -5,17 +5,22 @@ import logging
 import threading
 from argparse import ArgumentParser, Namespace
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, contextmanager
+from datetime import datetime
 from importlib import import_module
 from pathlib import Path
 from typing import Final, Protocol
 
+from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.record.record import Record, digests_to_read, make_record
 from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.cases import cases_of
 from quorumseal.rules.history import History
 from quorumseal.rules.state import LogState
 from quorumseal.wire.parcels import Item
 
+ADD_ON_FAILED: Final = "add_on.failed"
 _AGENT_HOST: Final = "signer_agent.host"
 """It has ``add_host_options`` and ``open_host``.  No add-on imports it, so none depends on its insides."""
 
@@ -34,6 +39,9 @@ class Host(Protocol):
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
         """Return once a statement stands in the log."""
+
+    def report(self, add_on: str, about: str, trouble: ExplainedError | None) -> bool:
+        """Keep a trouble, or that it is over, for those who can mend it; return whether that is news."""
 
 
 class AgentHost(Host, Protocol):
@@ -60,14 +68,40 @@ def open_host(arguments: Namespace) -> AbstractContextManager[AgentHost]:
     return opened
 
 
+def find_record(host: Host, product: str, version: str, *, at: datetime) -> Record | None:
+    with host.log() as (state, history):
+        cases = cases_of(history, product, version)
+        if not cases:
+            return None
+        return make_record(cases, state, history, host.attachments(digests_to_read(cases)), at=at)
+
+
+@contextmanager
+def reporting(host: Host, add_on: str, about: str = "") -> Iterator[None]:
+    """Let no failure out of the block.  An add-on raises ``ExplainedError`` to say how it is mended."""
+    try:
+        yield
+    except Exception as error:
+        what = f"{add_on} for {about}" if about else add_on
+        if isinstance(error, ExplainedError):
+            reason, next_step, command = f"{what}: {error.reason}", error.next_step, error.command
+        elif isinstance(error, ModuleNotFoundError):
+            reason, next_step, command = f"{what} lacks {error.name}", "Install Quorumseal again.", ""
+        else:
+            reason, next_step, command = f"{what} has failed", "The running log says more.", ""
+        if host.report(add_on, about, ExplainedError(ADD_ON_FAILED, reason, next_step, command=command)):
+            is_foreseen = isinstance(error, ExplainedError)
+            logging.getLogger(add_on).error("%s. %s", reason, next_step, exc_info=not is_foreseen)
+    else:
+        host.report(add_on, about, None)
+
+
 def start_services(modules: Iterable[str], host: Host, stop: threading.Event) -> list[threading.Thread]:
     """Call ``serve(host, stop)`` of each module in a thread of its own."""
 
     def serve(module: str) -> None:
-        try:
+        with reporting(host, module):
             import_module(module).serve(host, stop)
-        except Exception:
-            logging.getLogger(module).exception("This add-on has stopped; all else goes on")
 
     threads = [threading.Thread(target=serve, args=(each,), name=each, daemon=True) for each in modules]
     for thread in threads:

@@ -4,22 +4,29 @@
 The log is its outbox, so the writer does nothing for it, and an outlet that is stuck stops no other.
 """
 
-import logging
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from datetime import datetime
 from typing import Final, Protocol
 
 from quorumseal.rules.history import Logged
-from quorumseal.seams.host import Host
+from quorumseal.seams.host import Host, reporting
 from quorumseal.wire.link import Published
 
 MAX_PAUSE_SECONDS: Final = 60.0
-_WAIT_SECONDS: Final = 1.0
+WAIT_SECONDS: Final = 1.0
 _BOOKMARK: Final = "bookmark"
 
 
 class OutletHost(Host, Protocol):
     """What only a coordinator offers."""
+
+    @property
+    def is_serving(self) -> bool:
+        """Else it stands by."""
+
+    def now(self) -> datetime:
+        """By the clock that dates the log."""
 
     def entries(self, start: int, *, wait_seconds: float) -> Sequence[Logged]:
         """Return some entries from a position on.  A standby has none, so only one coordinator delivers."""
@@ -31,18 +38,23 @@ class OutletHost(Host, Protocol):
 
     def remember(self, add_on: str, name: str, data: bytes | None) -> None: ...
 
+    def expect(self, add_on: str) -> None:
+        """Have ``fetch`` say so while an add-on has not delivered for a release."""
+
+    def put_beside(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
+        """Replace the folder ``RELEASE.ADD_ON`` wherever bundles are published; without files, remove it."""
+
 
 def follow(host: OutletHost, add_on: str, deliver: Callable[[Logged], None], stop: threading.Event) -> None:
     """Deliver each entry in turn, again and again until that returns; after a crash, perhaps twice."""
-    pause = _WAIT_SECONDS
+    pause = WAIT_SECONDS
     while not stop.is_set():
-        try:
+        with reporting(host, add_on):
             start = int(host.recall(add_on, _BOOKMARK) or 0)
-            for logged in host.entries(start, wait_seconds=_WAIT_SECONDS):
+            for logged in host.entries(start, wait_seconds=WAIT_SECONDS):
                 deliver(logged)
                 host.remember(add_on, _BOOKMARK, b"%d" % (logged.position + 1))
-                pause = _WAIT_SECONDS
-        except Exception:
-            logging.getLogger(add_on).exception("Something is not delivered yet; it is tried again")
-            stop.wait(pause)
-            pause = min(2 * pause, MAX_PAUSE_SECONDS)
+                pause = WAIT_SECONDS
+            continue
+        stop.wait(pause)
+        pause = min(2 * pause, MAX_PAUSE_SECONDS)

@@ -8,6 +8,7 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
+from quorumseal.cli.table import FOLDERS_BESIDE
 from quorumseal.kernel.signers import MAX_SIGNERS
 from quorumseal.kernel.statements import Approval, Rejection, Request
 from quorumseal.proofs.log.merkle import HASH_SIZE
@@ -23,7 +24,7 @@ from quorumseal.rules.proposals import Proposal
 from quorumseal.wire.allowance import COMMAND_SECONDS, Allowance
 from quorumseal.wire.channels import PATIENCE_SECONDS, Channels
 from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint, read_addresses
-from quorumseal.wire.link import Link, LogPage, Pending, Published
+from quorumseal.wire.link import Link, LogPage, Pending, Published, Undelivered
 from quorumseal.wire.messages import (
     MAX_DIGESTS_PER_CALL,
     MAX_WAIT_SECONDS,
@@ -43,6 +44,7 @@ MAX_PAGE_ENTRIES: Final = 10_000
 MAX_FRONTIER_HASHES: Final = 64
 MAX_PROPOSALS: Final = 256
 MAX_PLACES: Final = 16
+MAX_FILES_BESIDE: Final = 4096
 
 _Answer = TypeVar("_Answer", bound=Message)
 
@@ -114,6 +116,14 @@ class Connection:
                 bundle=answer.bundle,
                 status=answer.status,
                 places=at_most(MAX_PLACES, answer.places),
+                beside=tuple(
+                    (_check_beside(path), answer.beside[path])
+                    for path in at_most(MAX_FILES_BESIDE, sorted(answer.beside))
+                ),
+                undelivered=tuple(
+                    Undelivered(add_on=check_name(name), trouble=answer.undelivered[name])
+                    for name in at_most(MAX_PLACES, sorted(answer.undelivered))
+                ),
             )
 
     def get_pending(self) -> Pending:
@@ -189,6 +199,13 @@ def fetch_certificate(invitation: Invitation) -> bytes | None:
         if shown is not None:
             refusal = Refusal("coordinator.other_certificate", address=address)
     raise refusal
+
+
+def _check_beside(path: str) -> str:
+    """Only into the folders of add-ons: else a coordinator could write over a bundle, or an artifact."""
+    add_on, _, name = path.partition("/")
+    require(add_on in FOLDERS_BESIDE, "coordinator.answer")
+    return f"{add_on}/{check_artifact_name(name)}"
 
 
 def _find_certificate(address: str, seconds: float) -> bytes | None:

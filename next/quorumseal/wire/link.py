@@ -35,6 +35,14 @@ class Pending(Value):
     """Who has not yet enrolled."""
 
 
+class Undelivered(Value):
+    """What an add-on still owes for a release."""
+
+    add_on: str
+    trouble: str
+    """Empty while it is on its way."""
+
+
 class Published(Value):
     """What consumers need of one release."""
 
@@ -43,6 +51,9 @@ class Published(Value):
     status: bytes
     places: tuple[str, ...]
     """Where the coordinator has put them."""
+    beside: tuple[tuple[str, bytes], ...] = ()
+    """What add-ons have made for stock tools, by ``ADD_ON/NAME``; only of a release that stands."""
+    undelivered: tuple[Undelivered, ...] = ()
 
 
 class Link(Protocol):

@@ -6,6 +6,7 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Mapping
 from typing import Final
 
+from quorumseal.artifacts.beside import write_beside
 from quorumseal.cli.files import replace_file
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.kernel.policy import Action
@@ -14,10 +15,11 @@ from quorumseal.record.record import State
 from quorumseal.rules.cases import Case
 from quorumseal.rules.publication import bundle_name
 from quorumseal.rules.standing import Condition, standing_of
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.foreign_text import as_word, visible
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.verdict_line import verdict_line
+from quorumseal.terminal.words import names_text
 from quorumseal.value import plain
 from signer_agent.agent import add_agent_options, open_agent
 from signer_agent.parcels import write_copy
@@ -106,16 +108,30 @@ def _fetch_release(desk: Desk, release: Release, folder: str) -> None:
     published, _ = fetch_published(desk.agent, case)
     # The status first, and the name is ours: a bundle never lies there with an older status.
     status, bundle = _write(folder, {STATUS_NAME: published.status, bundle_name(case): published.bundle})
+    beside = write_beside(folder, case.release, published.beside)
     record, (has_files, command) = desk.record(release), _verify_command(desk, case, folder, bundle, status)
     if desk.as_json:
         print_json(
-            {"done": True, "record": plain(record), "bundle": bundle, "status": status, "verify": command}
+            {
+                "done": True,
+                "record": plain(record),
+                "bundle": bundle,
+                "status": status,
+                "beside": beside,
+                "undelivered": plain(published.undelivered),
+                "verify": command,
+            }
         )
         return
     desk.screen.say(Mark.PROVED, f"Fetched and verified {as_word(bundle)} and {as_word(status)}.")
     if (verdict := verdict_line(record, desk.viewer))[0] is not Mark.PROVED:
         desk.screen.say(*verdict)
-    desk.screen.add("Give both to consumers, beside the files.")
+    if beside:
+        desk.screen.say(Mark.FACT, f"For other tools to check: {names_text([*map(as_word, beside)])}.")
+    for each in published.undelivered:
+        why = visible(each.trouble) if each.trouble else f"{each.add_on} for {release}: it takes longer"
+        desk.screen.say(Mark.WARNING, f"Not delivered yet: {why}. Fetch again, or tell the operator.")
+    desk.screen.add(f"Give {'these' if beside else 'both'} to consumers, beside the files.")
     desk.screen.line()
     desk.screen.command("Check as they will:" if has_files else "With the files beside them, check:", command)
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A bundle and a status file from the coordinator, believed only as far as the replica agrees."""
 
+import time
 from contextlib import suppress
 from typing import Final
 
@@ -21,12 +22,14 @@ from signer_agent.agent import Agent
 from signer_agent.signing.statements import now
 
 STATUS_NAME: Final = "status.json"
+MAX_ADD_ON_SECONDS: Final = 15.0
+_PAUSE_SECONDS: Final = 0.2
 
 
 def fetch_published(agent: Agent, case: Case | None) -> tuple[Published, VerifiedStatus]:
     """Return the status file, and the bundle of a case that stands."""
     known = agent.state
-    published = agent.link.get_published(case.request.digest if case else None)
+    published = _wait_for_add_ons(agent, case.request.digest if case else None)
     since = agent.sync()  # the status may be newer than what was known, but must be of this very log
     try:
         status = open_status(published.status, agent.trust)
@@ -54,6 +57,15 @@ def bring_status(agent: Agent) -> str | None:
             replace_file(path, published.status)
             return path
     return None
+
+
+def _wait_for_add_ons(agent: Agent, request: str | None) -> Published:
+    ends_at = time.monotonic() + MAX_ADD_ON_SECONDS
+    while True:
+        published = agent.link.get_published(request)
+        if all(each.trouble for each in published.undelivered) or time.monotonic() > ends_at:
+            return published
+        time.sleep(_PAUSE_SECONDS)
 
 
 def check_status(status: VerifiedStatus, known: LogState, since: LogState, history: History) -> None:
