@@ -2,11 +2,11 @@
 """Membership in a running coordinator: it knows the callers from memory, and follows the papers."""
 
 import threading
-import time
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
+from coordinator.log.head import Head, load_head
 from coordinator.membership.enrolments import enrol, take_sponsored, tend_vouchers
 from coordinator.membership.papers import Papers, find_version, load_papers
 from coordinator.membership.proposals import (
@@ -23,9 +23,17 @@ from quorumseal.refusal import Refusal, require
 from quorumseal.rules.proposals import Proposal, open_enrolment
 from quorumseal.value import Value
 
-_MAX_HEAD_DELAY_SECONDS: Final = 2.0
 _POLL_SECONDS: Final = 0.4
 """Shorter than a stranger's wait, so that a new invitation works at once."""
+
+
+class _Reading(Value):
+    """The papers, and the head of the same moment: a policy ends enrolments as it is stored."""
+
+    papers: Papers
+    stored: Head | None = None
+    announced: Head | None = None
+    """The writer's head then.  It may be older than the stored one, but the next is not."""
 
 
 class _Known(Value):
@@ -40,7 +48,7 @@ class Membership:
 
     def __init__(self, writer: Writer) -> None:
         self._writer, self.organisation = writer, writer.storage.organisation
-        self._papers = Papers(version=None, founding=None, vouchers={}, proposals={})
+        self._reading = _Reading(papers=Papers(version=None, founding=None, vouchers={}, proposals={}))
         self._known: _Known | None = None
         self._refreshing = threading.Lock()
         self._tended: object = None
@@ -70,19 +78,11 @@ class Membership:
     def refresh(self) -> None:
         """Read the papers again, if any has changed."""
         with self._refreshing, self._writer.storage.reading() as transaction:
-            if find_version(transaction) != self._papers.version:
-                papers = load_papers(transaction)
-                self._wait_for_head(transaction.size)
-                self._papers = papers
-
-    def _wait_for_head(self, size: int) -> None:
-        """A policy ends enrolments as it is stored.  By the head before, their agents are strangers."""
-        until = time.monotonic() + _MAX_HEAD_DELAY_SECONDS
-        while self._writer.is_serving and time.monotonic() < until:
-            head = self._writer.head
-            if size <= (0 if head is None else head.state.size):
-                return
-            time.sleep(0.005)
+            if find_version(transaction) != self._reading.papers.version:
+                announced = self._writer.head
+                is_behind = (0 if announced is None else announced.state.size) < transaction.size
+                stored = load_head(transaction) if is_behind else announced
+                self._reading = _Reading(papers=load_papers(transaction), stored=stored, announced=announced)
 
     def enrol(self, envelope: Envelope, batch: Batch) -> None:
         enrolment = open_enrolment(envelope)
@@ -121,7 +121,8 @@ class Membership:
         return _POLL_SECONDS
 
     def _know(self) -> _Known:
-        known, papers, head = self._known, self._papers, self._writer.head
+        known, reading, announced = self._known, self._reading, self._writer.head
+        papers, head = reading.papers, reading.stored if announced is reading.announced else announced
         state = None if head is None else head.state
         if known is None or not known.roll.is_of(papers, state):
             roll = Roll(papers, state)

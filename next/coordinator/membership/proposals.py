@@ -12,6 +12,8 @@ from coordinator.process.running_log import log_fields
 from coordinator.storage.storage import Transaction
 from coordinator.writer.log_keys import LogKeys
 from quorumseal.governance.founding import draft_founding, read_founders
+from quorumseal.kernel.quorum import count_seats
+from quorumseal.proofs.signatures.dsse import Signature
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import Refusal, require
@@ -74,10 +76,21 @@ def complete_proposals(roll: Roll) -> list[Proposal]:
     complete = []
     for kept in sorted(roll.papers.proposals.values(), key=lambda each: each.at):
         with suppress(Refusal):
-            if not awaited_signers(kept.proposal, roll.state):
+            if _has_enough_signatures(kept.proposal, roll.state) and not awaited_signers(
+                kept.proposal, roll.state
+            ):
                 complete.append(kept.proposal)
     origin = None if roll.state is None else roll.state.policy.log.origin
     return sorted(complete, key=lambda each: each.policy.log.origin == origin)
+
+
+def _has_enough_signatures(proposal: Proposal, state: LogState | None) -> bool:
+    """Count before verifying, so that fewer members than a quorum cannot keep the writer busy."""
+    return state is None or len(_signatures_of_present_root(proposal)) >= count_seats(state.root.quorum)
+
+
+def _signatures_of_present_root(proposal: Proposal) -> tuple[Signature, ...]:
+    return proposal.root_signatures if proposal.root_payload else proposal.policy_signatures
 
 
 def adopt_first_due(step: Step, roll: Roll, keys: LogKeys) -> None:
@@ -95,12 +108,19 @@ def tend_proposals(transaction: Transaction, roll: Roll, *, at: datetime) -> Non
         return
     for name, kept in roll.papers.proposals.items():
         try:
-            check_follows(kept.proposal, roll.state, transaction)
-            if kept.accounts:
-                require(at < kept.at + PROPOSAL_LIFETIME, "proposal.stale")
-                _with_valid_signatures(kept.proposal, roll.state)
+            require(not kept.accounts or at < kept.at + PROPOSAL_LIFETIME, "proposal.stale")
+            _check_again(kept, roll.state, transaction)
         except Refusal:
             remove(transaction, KeptProposal, name)
+
+
+def _check_again(kept: KeptProposal, state: LogState, transaction: Transaction) -> None:
+    """It was verified when it came.  Only a policy, a block, or for a new log an outcome, can spoil it."""
+    proposal, policy = kept.proposal, kept.proposal.policy
+    if (policy.log.origin, policy.history) != (state.policy.log.origin, state.policy.lineage):
+        check_follows(proposal, state, transaction)
+    if kept.accounts and {each.keyid for each in _signatures_of_present_root(proposal)} <= state.blocked:
+        _with_valid_signatures(proposal, state)
 
 
 def _tend_founding(transaction: Transaction, roll: Roll, *, at: datetime) -> None:
@@ -130,7 +150,7 @@ def _tend_founding(transaction: Transaction, roll: Roll, *, at: datetime) -> Non
 def _with_valid_signatures(proposal: Proposal, state: LogState) -> Proposal:
     """Refuse it unless the present root has begun to sign: anybody can sign under a root of their own."""
     valid = merge_proposals(None, proposal, state)
-    require(bool(valid.root_signatures if valid.root else valid.policy_signatures), "proposal.not_signed")
+    require(bool(_signatures_of_present_root(valid)), "proposal.not_signed")
     return valid
 
 

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence, Set
 from datetime import datetime, timedelta
 from typing import Final
 
+from quorumseal.governance.checks import check_chosen
 from quorumseal.governance.drafts import Keyring, Past, draft, keyring_of
 from quorumseal.governance.memory import Memory
 from quorumseal.governance.mistakes import PolicyError, mistake
@@ -32,9 +33,11 @@ class Wishes(Value):
     as_machines: bool = False
     remove: frozenset[str] = frozenset()
     revoke: frozenset[str] = frozenset()
-    """Names, or fingerprints."""
+    """Fingerprints, or names: all keys that any policy has listed for them."""
     chosen: frozenset[str] = frozenset()
-    """Fingerprints, where somebody has enrolled several keys."""
+    """Fingerprints that the owners of new keys have read out."""
+    is_unattended: bool = False
+    """Nobody will compare what the screen shows."""
     since: datetime | None = None
     renew: bool = False
     renew_root: bool = False
@@ -57,6 +60,7 @@ def draft_change(
         if old.signing.get(name) and name in plan.without_keys:
             continue
         if enrolment := _choose(name, enrolments, wishes, old, doomed, memory):
+            _check_compared(enrolment, signing.get(name, ()), wishes)
             signing[name] = _with_enrolled(
                 signing.get(name, ()), enrolment, has_lost=_has_lost(name, old, doomed)
             )
@@ -67,7 +71,9 @@ def draft_change(
     check_plan(plan, is_founding=False)
     keyring = replace(old, signing=signing, agents=agents, revoked=_revoke(doomed, wishes.since, memory, at))
     past = Past(root=state.root, history=state.policy.lineage, seen=memory.heads[-1])
-    return draft(plan, keyring, past, at_once=wishes.at_once, renews_root=wishes.renew_root, at=at)
+    proposal = draft(plan, keyring, past, at_once=wishes.at_once, renews_root=wishes.renew_root, at=at)
+    check_chosen(proposal, wishes.chosen)
+    return proposal
 
 
 def doubted_since(key_ids: Set[str], memory: Memory, *, at: datetime) -> datetime:
@@ -106,9 +112,7 @@ def _doomed_keys(named: Set[str], old: Keyring, memory: Memory) -> frozenset[str
         if not found:
             reason = f"No policy has listed a signer or key {as_word(word)}"
             raise mistake(reason, "See the keys:", "policy show --keys")
-        # Of a signer: the blocked keys, else those in use, else those revoked or removed before.
-        listed, revoked = {key.id for key in old.keys_of(word)}, {each.id for each in old.revoked}
-        doomed |= found & memory.state.blocked or listed or found & revoked or found
+        doomed |= found
     for name, agent in old.agents.items():
         if any(key.id in doomed for key in old.signing.get(name, ())[:1]):
             doomed.add(agent.id)
@@ -159,6 +163,16 @@ def _choose(
         next_step = f"Ask {name} what their join showed, and add --key with a fingerprint that only it has."
         raise PolicyError("enrolment.several", f"Several have enrolled as {name}: {listed}", next_step)
     return picked[0] if len(picked) == 1 else None
+
+
+def _check_compared(enrolment: Enrolment, kept: tuple[Key, ...], wishes: Wishes) -> None:
+    """All keys of an enrolment have signed it, so one that is known to be the owner's vouches for all."""
+    keys = [key for key in (enrolment.key, enrolment.agent_key) if key]
+    is_known = enrolment.voucher in kept or enrolment.key in kept or wishes.chosen & {*map(fingerprint, keys)}
+    if wishes.is_unattended and not is_known:
+        reason = f"Only the coordinator says that the keys enrolled as {enrolment.name} are theirs"
+        next_step = f"Ask {enrolment.name} for the key that their join showed, and add --key FINGERPRINT."
+        raise PolicyError("enrolment.uncompared", reason, next_step)
 
 
 def _with_enrolled(kept: tuple[Key, ...], enrolment: Enrolment, *, has_lost: bool) -> tuple[Key, ...]:

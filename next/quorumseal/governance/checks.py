@@ -5,6 +5,7 @@ One rule leaves nothing to hide: a proposal is, byte for byte, what its own ``po
 drafted as.  So no unknown note, second agent, or key that only the root lists can be in it.
 """
 
+from collections.abc import Set
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -16,13 +17,14 @@ from quorumseal.governance.mistakes import unsafe
 from quorumseal.governance.plan import plan_of
 from quorumseal.governance.policy_file import read_plan
 from quorumseal.governance.review import sponsors_of
-from quorumseal.governance.words import expiry_text
+from quorumseal.governance.words import expiry_text, fingerprint
 from quorumseal.governance.workability import check_plan
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.history import MemoryStore
 from quorumseal.rules.proposals import Proposal, check_follows
 from quorumseal.rules.terms import terms_of
+from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.times import time_text
 from quorumseal.value import replace
 
@@ -91,6 +93,15 @@ def check_sponsored(proposal: Proposal, memory: Memory, *, at: datetime) -> None
     same = replace(policy, digest=allowed.digest, seen=allowed.seen, expires=allowed.expires) == allowed
     if not same or not (is_renewed or policy.expires == state.policy.expires):
         raise unsafe("No member of the root has signed this proposal, and it changes more than the log")
+
+
+def check_chosen(proposal: Proposal, fingerprints: Set[str]) -> None:
+    """Refuse a proposal without a key whose fingerprint this signer has from its owner."""
+    keyring = keyring_of(proposal.policy)
+    listed = {fingerprint(key) for name in keyring.signing for key in keyring.keys_of(name)}
+    if missing := fingerprints - listed:
+        reason = f"The policy would not list the key {as_word(min(missing))}"
+        raise unsafe(reason, "Compare it with its owner again. If it is right, tell your colleagues.")
 
 
 def check_since(proposal: Proposal, memory: Memory, since: datetime) -> None:

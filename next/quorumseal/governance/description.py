@@ -2,20 +2,22 @@
 """A root and a policy in words: all that gives anybody power."""
 
 from collections.abc import Iterator, Set
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from quorumseal.governance.drafts import keyring_of
+from quorumseal.governance.memory import Owners
 from quorumseal.governance.plan import EVERYONE, witness_owner
 from quorumseal.governance.words import (
     all_of,
     calendar_text,
+    former_key_text,
     key_text,
     root_text,
     rule_text,
     some_of,
     span_text,
 )
-from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.policy import Action, Policy, Root
 from quorumseal.kernel.signers import Key, Signer
 from quorumseal.rules.terms import Terms, terms_of
 from quorumseal.terminal.times import duration_text
@@ -23,6 +25,15 @@ from quorumseal.terminal.words import count_text
 
 Line: TypeAlias = tuple[str, str]
 """A label and its text."""
+
+_MEANINGS: Final = {
+    Action.BREAK_GLASS: "is a release in an emergency, which lapses unless the usual approvals follow; ",
+    Action.HOLD: "is a revocation that lapses; ",
+}
+_WITNESSING: Final = (
+    "must check the log before anything is published, so that the coordinator cannot rewrite it; "
+    "their agents do that for them"
+)
 
 
 def describe(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line]:
@@ -41,12 +52,12 @@ def describe(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line
             ("release key", f"{key_text(each.key)} signs {all_of(each.products)}")
             for each in policy.release_keys
         ),
-        ("witnesses", f"{some_of(policy.log.threshold, witnesses)} must check the log"),
+        ("witnesses", f"{some_of(policy.log.threshold, witnesses)} {_WITNESSING}"),
         ("root", f"{root_text(root)} can change everything"),
     ]
 
 
-def list_keys(policy: Policy, blocked: Set[str]) -> list[Line]:
+def list_keys(policy: Policy, blocked: Set[str], owners: Owners) -> list[Line]:
     def text_of(key: Key) -> str:
         return key_text(key) + (" (blocked)" if key.id in blocked else "")
 
@@ -54,7 +65,7 @@ def list_keys(policy: Policy, blocked: Set[str]) -> list[Line]:
         *((each.name, text_of(key)) for each in policy.signers for key in each.keys),
         *((f"{each.name}'s agent", text_of(each.key)) for each in terms_of(policy).agents),
         ("the log", f"{key_text(policy.log.key)}, for {policy.log.origin}"),
-        *(("revoked", each.id) for each in policy.revoked_keys),
+        *(("revoked", former_key_text(each.id, owners)) for each in policy.revoked_keys),
     ]
 
 
@@ -73,7 +84,9 @@ def _rules(policy: Policy) -> Iterator[Line]:
     for products in dict.fromkeys(rule.products for rule in policy.rules):
         yield "products", all_of(products)
         yield from (
-            (f"  {rule.action}", rule_text(rule)) for rule in policy.rules if rule.products == products
+            (f"  {rule.action}", _MEANINGS.get(rule.action, "") + rule_text(rule))
+            for rule in policy.rules
+            if rule.products == products
         )
 
 

@@ -11,11 +11,13 @@ from operator import itemgetter
 from typing import Final
 
 from quorumseal.governance.drafts import ROOT_ROLE
+from quorumseal.governance.memory import Owners
 from quorumseal.governance.plan import EVERYONE, witness_owner
 from quorumseal.governance.words import (
     all_of,
     calendar_text,
     expiry_text,
+    former_key_text,
     key_text,
     root_text,
     rule_text,
@@ -38,6 +40,7 @@ class Difference(Value, kw_only=False):
     weakens: bool = False
 
 
+_NOBODY: Final[Owners] = {}
 _TERMS: Final[dict[str, Callable[[Terms], str]]] = {
     "deadline": lambda terms: span_text(terms.deadline),
     "business time": lambda terms: calendar_text(terms.calendar),
@@ -50,11 +53,13 @@ _TERMS: Final[dict[str, Callable[[Terms], str]]] = {
 }
 
 
-def compare_policies(old_root: Root, old: Policy, new_root: Root, new: Policy) -> tuple[Difference, ...]:
+def compare_policies(
+    old_root: Root, old: Policy, new_root: Root, new: Policy, owners: Owners = _NOBODY
+) -> tuple[Difference, ...]:
     """Return all that changes, but for what every policy says anew: its past, and ``at_once``."""
     return (
         *_signers(old, new),
-        *_keys(old, new),
+        *_keys(old, new, owners),
         *_root(old_root, old, new_root, new),
         *_rules(old, new),
         *_log(old, new),
@@ -93,7 +98,7 @@ def _standing(signer: Signer) -> str:
     return f"a {'machine' if signer.machine else 'person'} in {roles}{outside}"
 
 
-def _keys(old: Policy, new: Policy) -> Iterator[Difference]:
+def _keys(old: Policy, new: Policy, owners: Owners) -> Iterator[Difference]:
     before, after = _held(old), _held(new)
     was, now = ({each.id: each.good_until for each in policy.revoked_keys} for policy in (old, new))
     for name, kind, key in sorted([*_sorted(before - after), *_sorted(after - before)], key=itemgetter(0)):
@@ -103,12 +108,13 @@ def _keys(old: Policy, new: Policy) -> Iterator[Difference]:
             yield Difference(name, f"{kind} {'revoked' if key.id in now else 'removed'}: {key_text(key)}")
     said = {key.id for _, _, key in before - after}
     for key_id in sorted(was.keys() | now.keys()):
+        named = former_key_text(key_id, owners)
         if key_id not in now:
-            yield Difference("revoked key", f"{key_id} counts again for all that it signed", weakens=True)
+            yield Difference("revoked key", f"{named} counts again for all that it signed", weakens=True)
         elif key_id in was and was[key_id] != now[key_id]:
-            yield Difference("revoked key", f"{key_id} counts up to another release")
+            yield Difference("revoked key", f"{named} is good up to another release than before")
         elif key_id not in was and key_id not in said:
-            yield Difference("revoked key", key_id)
+            yield Difference("revoked key", named)
 
 
 def _held(policy: Policy) -> set[tuple[str, str, Key]]:

@@ -3,6 +3,7 @@
 
 from collections.abc import Mapping
 from datetime import datetime
+from typing import TypeAlias
 
 from quorumseal.kernel.entries import Outcome, heads_of
 from quorumseal.kernel.signers import Key
@@ -13,6 +14,9 @@ from quorumseal.rules.state import LogState, head_at, outcomes_of
 from quorumseal.rules.terms import terms_of
 from quorumseal.value import Value
 
+Owners: TypeAlias = Mapping[str, tuple[str, Key]]
+"""Each key that a policy has ever listed for a signer or an agent, by its id."""
+
 
 class Memory(Value):
     """The state of the log, and as much of its past as a change of the policy needs."""
@@ -21,8 +25,7 @@ class Memory(Value):
     history: History
     outcomes: tuple[Outcome, ...]
     heads: tuple[str, ...]
-    owners: Mapping[str, tuple[str, Key]]
-    """Each key that a policy has ever listed for a signer or an agent, by its id."""
+    owners: Owners
     blocked_at: Mapping[str, datetime]
     """When somebody first spoke against each blocked key."""
 
@@ -30,12 +33,16 @@ class Memory(Value):
         return head_at(instant, self.state, self.history)
 
 
-def recall(state: LogState, history: History) -> Memory:
+def owners_in(history: History) -> Owners:
     owners: dict[str, tuple[str, Key]] = {}
     for logged in all_policies(history):
         policy = logged.policy
         owners |= {key.id: (each.name, key) for each in policy.signers for key in each.keys}
         owners |= {each.key.id: (each.name, each.key) for each in terms_of(policy).agents}
+    return owners
+
+
+def recall(state: LogState, history: History) -> Memory:
     # A word that nobody seconded must not date a later theft years back.
     blocks = [(logged.entry.at, block.keys) for logged, block in all_blocks(history)]
     blocked_at = {}
@@ -48,6 +55,6 @@ def recall(state: LogState, history: History) -> Memory:
         history=history,
         outcomes=outcomes,
         heads=heads_of(outcomes),
-        owners=owners,
+        owners=owners_in(history),
         blocked_at=blocked_at,
     )

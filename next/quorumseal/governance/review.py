@@ -41,7 +41,7 @@ def review_change(proposal: Proposal, memory: Memory, *, at: datetime) -> Review
     root, void = proposal.root or state.root, _made_void(policy, memory, at)
     known = advise(state.root, state.policy, at=at)
     return Review(
-        differences=compare_policies(state.root, state.policy, root, policy),
+        differences=compare_policies(state.root, state.policy, root, policy, memory.owners),
         facts=(*_reach_of_revoked(policy, memory), *_consequences(proposal, state, at)),
         warnings=(
             *(
@@ -115,14 +115,14 @@ def _last_cases(memory: Memory, count: int) -> list[Case]:
 
 def _reach_of_revoked(policy: Policy, memory: Memory) -> Iterator[str]:
     for count, owners in sorted(_newly_revoked(policy, memory).items()):
-        whose = f"The revoked keys of {all_of(set(owners))}"
+        whose = f"the revoked keys of {all_of(set(owners))}"
         if count == 0:
-            yield f"{whose} count for nothing that they ever signed"
+            yield f"Nothing that {whose} ever signed counts any longer"
         else:
             last = _last_cases(memory, len(memory.outcomes) - count + 1)[0]
             request, when = last.request, time_text(last.chain[-1].entry.at)
             what = f"{request.action} of {request.product} {request.version}"
-            yield f"{whose} still count up to the {what} on {when}"
+            yield f"What {whose} signed after the {what} on {when} no longer counts; the rest stays good"
 
 
 def _made_void(policy: Policy, memory: Memory, at: datetime) -> tuple[str, ...]:

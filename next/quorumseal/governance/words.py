@@ -5,11 +5,13 @@ from collections.abc import Iterable, Sequence, Set
 from datetime import datetime, time, timedelta
 from typing import Final
 
+from quorumseal.governance.memory import Owners
 from quorumseal.governance.plan import ANYBODY, EVERYONE
 from quorumseal.kernel.policy import Root, Rule
 from quorumseal.kernel.quorum import Need, count_seats
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.calendar import Calendar, WorkingTime
+from quorumseal.rules.state import LogState
 from quorumseal.terminal.foreign_text import visible
 from quorumseal.terminal.times import day_text, duration_text, time_text
 from quorumseal.terminal.words import count_text, names_text
@@ -36,10 +38,23 @@ def key_text(key: Key) -> str:
     return fingerprint(key) + (" (security key)" if key.application else "")
 
 
-def code_of(policy_digest: str) -> str:
+def former_key_text(key_id: str, owners: Owners) -> str:
+    """A policy names a revoked key only by its id, which nobody has seen before."""
+    if key_id not in owners:
+        return f"{key_id} (never listed)"
+    name, key = owners[key_id]
+    return f"{fingerprint(key)} of {name}"
+
+
+def code_of(digest: str) -> str:
     """Return what people read to each other.  It is whole: a coordinator could make two halves collide."""
-    digits = policy_digest.partition(":")[2]
+    digits = digest.partition(":")[2]
     return " ".join(digits[start : start + 4] for start in range(0, len(digits), 4))
+
+
+def code_of_log(state: LogState) -> str:
+    """Return the number of entries, and their tree.  That vouches for policy, root and history at once."""
+    return f"{state.size}: {code_of(f'sha256:{state.checkpoint.root.hex()}')}"
 
 
 def expiry_text(expires: datetime) -> str:
@@ -62,11 +77,11 @@ def roles_text(roles: Set[str]) -> str:
 
 
 def rule_text(rule: Rule) -> str:
-    counts = "and counts" if rule.requester_counts else "and does not count"
+    approves = "and also approve" if rule.requester_counts else "but not also approve"
     parts = [
         f"needs {quorum_text(rule.quorum)}",
         *([f"lasts {duration_text(rule.lasts)}"] if rule.lasts else []),
-        f"{roles_text(rule.requesters)} may ask, {counts}",
+        f"{roles_text(rule.requesters)} may ask, {approves}",
         *([f"{roles_text(rule.veto)} can veto"] if rule.veto else []),
         *([f"{all_of(rule.waivable)} may be waived"] if rule.waivable else []),
     ]

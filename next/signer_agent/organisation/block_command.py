@@ -9,7 +9,7 @@ from quorumseal.cli.dialogue import add_yes_option, confirm
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.memory import recall
-from quorumseal.governance.words import code_of, fingerprint
+from quorumseal.governance.words import code_of_log, fingerprint
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key
 from quorumseal.record.marks import Mark
@@ -137,7 +137,7 @@ def _draw_blocked(agent: Agent, screen: Screen, name: str, invitation: str | Non
     if invitation is None:
         screen.command("For a new machine, the operator runs:", f"quorumseal coordinator invite {name}")
     else:
-        code = code_of(agent.state.policy.digest).replace(" ", "")
+        code = code_of_log(agent.state).replace(" ", "")
         screen.command(
             f"Give {name} this for a new machine, by no way that the thief can read or write:",
             f"quorumseal join {as_word(invitation)} --code {code}",

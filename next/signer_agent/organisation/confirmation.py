@@ -6,7 +6,6 @@ Until then everything is the coordinator's word, so each screen is made from sig
 
 import os
 import time
-from collections.abc import Iterable
 from datetime import timedelta
 from typing import Final
 
@@ -15,13 +14,13 @@ from quorumseal.cli.files import read_bytes, replace_file
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.governance.checks import check_founding
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.words import code_of, expiry_text
+from quorumseal.governance.words import code_of, code_of_log, expiry_text
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.trust import Trust
 from quorumseal.record.marks import Mark
 from quorumseal.rules.history import MemoryStore
-from quorumseal.rules.policies import all_policies
+from quorumseal.rules.policies import load_policy
 from quorumseal.rules.proposals import (
     Proposal,
     awaited_signers,
@@ -36,6 +35,7 @@ from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.words import names_text
 from signer_agent.agent import Agent
+from signer_agent.organisation.codes import check_any_code, check_code_of_log, check_code_of_policy
 from signer_agent.organisation.enrolment import own_keys
 from signer_agent.organisation.screens import draw_code, draw_policy
 from signer_agent.signing.statements import now
@@ -43,15 +43,6 @@ from signer_agent.signing.statements import now
 _FIRST_PAUSE_SECONDS: Final = 0.1
 _MAX_PAUSE_SECONDS: Final = 2.0
 _UNCHECKED: Final = "No code was compared, so the coordinator could have put in keys of its own"
-
-
-def check_code(code: str, policies: Iterable[Policy]) -> None:
-    typed = "".join(code.lower().removeprefix("sha256:").split())
-    if all(typed != code_of(each.digest).replace(" ", "") for each in policies):
-        reason = "The coordinator shows a policy with another code than the one that you gave"
-        raise ExplainedError(
-            "join.code", reason, "Ask a colleague for the whole code that policy show prints today."
-        )
 
 
 class Confirmation:
@@ -122,9 +113,12 @@ class Confirmation:
         screen.say(Mark.WAITING, f"Found {root.organisation}, with {others}? These rules hold until {until}.")
         draw_policy(screen, root, policy, at=now())
         screen.say(Mark.PROVED, f"Your keys are in it, and no others under the name {name}", indent=GAP)
-        self._compare(
-            policy, "Call the others: only if all see this code are their keys really theirs.", signs=signs
-        )
+        if self._code is None:
+            heading = "Call the others: only if all see this code are their keys really theirs."
+            draw_code(screen, heading, code_of(policy.digest))
+        else:
+            check_code_of_policy(self._code, policy)
+        self._confirm(signs=signs)
         replace_file(self._confirmed_file, f"{root.digest} {policy.digest}".encode())
 
     def _has_confirmed(self, root: str, policy: str) -> bool:
@@ -132,7 +126,7 @@ class Confirmation:
         return exists and read_bytes(self._confirmed_file, MAX_DOCUMENT_BYTES) == f"{root} {policy}".encode()
 
     def _pin(self, state: LogState) -> None:
-        """Pin the first root.  The policy in force names it through digests, so its code vouches for it."""
+        """Pin the first root.  What was compared names it through digests, and so vouches for it."""
         organisation, first_root = self._agent.settings.organisation, state.signed.root_digests[0]
         if state.root.organisation != organisation:
             reason = f"This coordinator has the log of {state.root.organisation}, not of {organisation}"
@@ -140,7 +134,7 @@ class Confirmation:
         if not self._has_confirmed(first_root, state.policy.lineage[0]):
             self._confirm_founded(state)
         elif self._code is not None:
-            check_code(self._code, [each.policy for each in all_policies(self._agent.history)])
+            check_any_code(self._code, self._agent)
         trust = Trust(
             organisation=organisation,
             root=first_root,
@@ -164,19 +158,19 @@ class Confirmation:
         elsewhere = set(keyring_of(state.policy).keys_of(name)) - set(own_keys(self._agent))
         if any(key.id not in state.blocked for key in elsewhere):
             self._screen.say(Mark.WARNING, f"It lists keys for {name} that are not in this home", indent=GAP)
-        self._compare(
-            state.policy,
-            "Call a colleague: quorumseal policy show must give them this code.",
-            signs=False,
-        )
-
-    def _compare(self, policy: Policy, heading: str, *, signs: bool) -> None:
         if self._code is None:
-            draw_code(self._screen, heading, policy)
+            heading = "Call a colleague: quorumseal policy show must give them this code."
+            draw_code(self._screen, heading, code_of_log(state))
+            self._screen.line("If theirs has another number before the colon, give it to join --code.")
         else:
-            check_code(self._code, [policy])
+            in_force = load_policy(self._agent.history, state.policy.digest)
+            check_code_of_log(self._code, self._agent, covering=in_force.position)
+        self._confirm(signs=False)
+
+    def _confirm(self, *, signs: bool) -> None:
+        if self._code is not None:
             self._screen.say(Mark.PROVED, "It has the code that you gave", indent=GAP)
-        if self._yes and self._code is None:
+        elif self._yes:
             self._screen.say(Mark.UNKNOWN, _UNCHECKED)
         if signs:
             confirm(yes=self._yes)

@@ -51,7 +51,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="NAME",
-        help="revoke their keys, or one fingerprint",
+        help="revoke all keys they ever had, or one fingerprint",
     )
     proposals.add_key_change_options(parser)
     add("--renew", action="store_true", help="let it hold for a year from now")
@@ -72,6 +72,7 @@ def run(arguments: Namespace) -> int:
         renew=arguments.renew,
         renew_root=arguments.renew_root,
         at_once=arguments.now,
+        is_unattended=arguments.yes,
     )
     with open_agent(arguments) as agent:
         state = agent.sync_if_possible()
@@ -79,7 +80,7 @@ def run(arguments: Namespace) -> int:
         plan = plan_of(state.root, state.policy)
         edited = (
             _edit(agent, plan)
-            if arguments.file is None and wishes == Wishes(at_once=wishes.at_once)
+            if arguments.file is None and wishes == Wishes(at_once=arguments.now, is_unattended=arguments.yes)
             else None
         )
         file = edited or arguments.file

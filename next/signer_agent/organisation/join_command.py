@@ -10,19 +10,20 @@ from quorumseal.cli.dialogue import add_yes_option, ask, can_ask
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.governance.changes import Wishes
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.words import code_of, fingerprint, root_text
+from quorumseal.governance.words import code_of_log, fingerprint, root_text
 from quorumseal.kernel.policy import Action
 from quorumseal.record.marks import Mark
-from quorumseal.rules.policies import all_policies
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.wire.invitations import Invitation, read_invitation
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import Home
-from signer_agent.organisation.confirmation import Confirmation, check_code
+from signer_agent.organisation.codes import check_any_code, check_code_of_policy
+from signer_agent.organisation.confirmation import Confirmation
 from signer_agent.organisation.enrolment import enrol, has_enrolled, own_keys, prepare_home
 from signer_agent.organisation.own_keys import KeyChoice, add_key_options
+from signer_agent.organisation.proposals import name_of
 from signer_agent.organisation.screens import CARRY, open_screen
 from signer_agent.organisation.sign_command import sign_what_waits
 from signer_agent.signing.pending import open_proposals
@@ -41,7 +42,7 @@ _MAX_LINE_CHARS: Final = 4096
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("line", nargs="?", metavar="LINE", help="the invitation; - or nothing reads it")
     add_key_options(parser)
-    parser.add_argument("--code", help="refuse any policy but the one with this code")
+    parser.add_argument("--code", help="a colleague's code; refuse what does not have it")
     parser.add_argument("--no-wait", action="store_true", help="do not wait for the other founders")
     parser.add_argument("--at-login", action=BooleanOptionalAction, help="start agent run when you log in")
     add_yes_option(parser)
@@ -75,7 +76,7 @@ def run(arguments: Namespace) -> int:
             return Exit.DONE
         state = agent.sync()
         if arguments.code is not None:
-            check_code(arguments.code, [each.policy for each in all_policies(agent.history)])
+            check_any_code(arguments.code, agent)
         if arguments.at_login or (arguments.at_login is None and is_first_time and not arguments.yes):
             _offer_login(agent, screen, asks=not arguments.at_login)
         _report_joined(agent, state, screen, as_json=arguments.json)
@@ -97,10 +98,9 @@ def _has_signed_new_log(agent: Agent, arguments: Namespace) -> bool:
     new_logs = [each for each in proposed if each.policy.log.origin != state.policy.log.origin]
     if not new_logs or all(each.name != agent.settings.name for each in state.root.signers):
         return False
-    policy = new_logs[0].policy
     if arguments.code is not None:
-        check_code(arguments.code, [policy])
-    return sign_what_waits(agent, policy.digest, Wishes(), yes=arguments.yes, as_json=arguments.json)
+        check_code_of_policy(arguments.code, new_logs[0].policy)
+    return sign_what_waits(agent, name_of(new_logs[0]), Wishes(), yes=arguments.yes, as_json=arguments.json)
 
 
 def _is_listed(agent: Agent, state: LogState) -> bool:
@@ -139,7 +139,7 @@ def _report_waiting(agent: Agent, confirmation: Confirmation, screen: Screen, *,
 def _report_joined(agent: Agent, state: LogState, screen: Screen, *, as_json: bool) -> None:
     settings, home, is_listed = agent.settings, agent.home, _is_listed(agent, state)
     if as_json:
-        trust, code = str(home.trust_file), code_of(state.policy.digest)
+        trust, code = str(home.trust_file), code_of_log(state)
         print_json({**_own_json(agent), "done": True, "listed": is_listed, "trust": trust, "code": code})
     elif settings.key is None:
         screen.say(Mark.PROVED, f"You have joined {settings.organisation}, to read its log.")

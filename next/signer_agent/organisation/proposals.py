@@ -2,9 +2,9 @@
 """What is proposed and enrolled; and the one way from a proposal, over its screen, to a signature."""
 
 from argparse import ArgumentParser, ArgumentTypeError
+from base64 import b32encode
 from contextlib import suppress
 from datetime import UTC, datetime
-from typing import Final
 
 from quorumseal.cli.dialogue import confirm
 from quorumseal.cli.refusals import ExplainedError
@@ -36,9 +36,6 @@ from signer_agent.organisation.screens import CARRY, draw_review, open_screen
 from signer_agent.releases.published import bring_status
 from signer_agent.signing.statements import now
 
-NAME_CHARS: Final = 16
-"""Of a proposal's name.  It only chooses what is shown, and what is shown is signed."""
-
 
 def add_key_change_options(parser: ArgumentParser) -> None:
     parser.add_argument(
@@ -52,7 +49,7 @@ def add_key_change_options(parser: ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="FINGERPRINT",
-        help="which of several enrolled keys to list",
+        help="a new key, as its owner has read it out to you",
     )
 
 
@@ -70,7 +67,8 @@ def open_enrolments(pending: Pending, state: LogState) -> list[Enrolment]:
 
 
 def name_of(proposal: Proposal) -> str:
-    return proposal.policy.digest.partition(":")[2][:NAME_CHARS]
+    """Return its whole digest, so that a name with ``--yes`` signs only what was read under that name."""
+    return b32encode(bytes.fromhex(proposal.policy.digest.partition(":")[2])).decode().rstrip("=").lower()
 
 
 def check_may_propose(agent: Agent, proposal: Proposal | None = None) -> None:
@@ -113,11 +111,17 @@ def show_and_sign(
     for source in sources:
         proposal = sign_proposal(proposal, unlock_key(source, agent.settings.passphrase_file), state)
     agent.link.put_proposal(proposal)
-    report_proposal(agent, proposal, review, state, as_json=as_json)
+    report_proposal(agent, proposal, review, state, since=since, as_json=as_json)
 
 
 def report_proposal(
-    agent: Agent, proposal: Proposal, review: Review, state: LogState, *, as_json: bool
+    agent: Agent,
+    proposal: Proposal,
+    review: Review,
+    state: LogState,
+    *,
+    since: datetime | None,
+    as_json: bool,
 ) -> None:
     """Say how a proposal stands that this member has signed."""
     awaited = awaited_signers(proposal, state)
@@ -134,7 +138,7 @@ def report_proposal(
         screen.say(Mark.WAITING, f"You signed. {CARRY}")
     elif awaited:
         screen.say(Mark.WAITING, f"You signed. It waits for {awaited_text(proposal, state)}.")
-        screen.command("They run:", f"quorumseal policy sign {name_of(proposal)}")
+        screen.command("They run:", f"quorumseal policy sign {name_of(proposal)}{_since_option(since)}")
     else:
         screen.say(
             Mark.WAITING, "It is signed, and holds once the open requests have ended and are published."
@@ -156,6 +160,11 @@ def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:
     """Whoever changes their key signs the next root with the old one, and its policy with the new one."""
     sources = filter(None, (agent.settings.key, agent.settings.next_key))
     return [each for each in sources if find_key(each) in listed]
+
+
+def _since_option(since: datetime | None) -> str:
+    """With it, a colleague's own agent checks that the revoked keys count no longer than that."""
+    return "" if since is None else f" --since {since.replace(tzinfo=None).isoformat().removesuffix(':00')}"
 
 
 def _read_since(text: str) -> datetime:

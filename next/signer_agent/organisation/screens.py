@@ -9,13 +9,13 @@ from typing import Final
 from quorumseal.governance.advice import advise, cost_of_lost_key
 from quorumseal.governance.description import describe
 from quorumseal.governance.review import Review
-from quorumseal.governance.words import code_of
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
 
 CARRY: Final = "Carry the file to a colleague, who sends it by quorumseal submit."
+_GROUPS_IN_LINE: Final = 8
 
 
 def open_screen(*, as_json: bool) -> Screen:
@@ -33,12 +33,12 @@ def draw_marked(screen: Screen, mark: Mark, sentences: Iterable[str]) -> None:
         screen.say(mark, sentence, indent=GAP)
 
 
-def draw_code(screen: Screen, heading: str, policy: Policy) -> None:
-    groups = code_of(policy.digest).split()
-    half = len(groups) // 2
+def draw_code(screen: Screen, heading: str, code: str) -> None:
+    groups = code.split()
+    first, second = " ".join(groups[:-_GROUPS_IN_LINE]), " ".join(groups[-_GROUPS_IN_LINE:])
     screen.line(heading)
-    screen.add(" ".join(groups[:half]), indent=GAP)
-    screen.add(" ".join(groups[half:]), indent=GAP)
+    screen.add(first, indent=GAP)
+    screen.add(second, indent=GAP + " " * (len(first) - len(second)))
 
 
 def draw_review(screen: Screen, review: Review) -> None:

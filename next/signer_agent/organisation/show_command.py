@@ -11,9 +11,10 @@ from quorumseal.governance.advice import advise
 from quorumseal.governance.commented_file import write_plan
 from quorumseal.governance.description import list_keys
 from quorumseal.governance.drafts import keyring_of
+from quorumseal.governance.memory import owners_in
 from quorumseal.governance.plan import plan_of
 from quorumseal.governance.review import awaited_text
-from quorumseal.governance.words import all_of, code_of, expiry_text
+from quorumseal.governance.words import all_of, code_of_log, expiry_text
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
@@ -48,7 +49,7 @@ def run(arguments: Namespace) -> int:
         elif arguments.toml:
             sys.stdout.write(write_plan(plan_of(state.root, state.policy)))
         elif arguments.keys:
-            open_screen(as_json=False).facts(list_keys(state.policy, state.blocked))
+            open_screen(as_json=False).facts(list_keys(state.policy, state.blocked, owners_in(agent.history)))
         else:
             _draw(agent, state)
     return Exit.DONE
@@ -62,7 +63,7 @@ def _draw(agent: Agent, state: LogState) -> None:
     else:
         screen.say(Mark.ALARM, f"{whose} ended on {until}.")
     draw_policy(screen, state.root, policy, at=at)
-    draw_code(screen, "Its code, for a newcomer to compare:", policy)
+    draw_code(screen, "The code of policy and log so far, for a newcomer to compare:", code_of_log(state))
     pending = _fetch_pending(agent)
     keyring = keyring_of(policy)
     for name in sorted({each.name for each in open_enrolments(pending, state) if each.key}):
@@ -84,11 +85,11 @@ def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
     proposed = open_proposals(_fetch_pending(agent), agent)
     return {
         "done": True,
-        "code": code_of(state.policy.digest),
+        "code": code_of_log(state),
         "root": state.root.to_json(),
         "policy": state.policy.to_json(),
         "toml": write_plan(plan_of(state.root, state.policy)),
-        "keys": list_keys(state.policy, state.blocked),
+        "keys": list_keys(state.policy, state.blocked, owners_in(agent.history)),
         "blocked": _blocked_names(state),
         "warnings": advise(state.root, state.policy, at=now()),
         "proposals": [

@@ -2,12 +2,11 @@
 """``quorumseal policy sign``."""
 
 from argparse import ArgumentParser, Namespace
-from datetime import datetime
 
 from quorumseal.cli.dialogue import add_yes_option
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.governance.changes import Wishes, draft_change
-from quorumseal.governance.checks import check_change, check_since, check_sponsored
+from quorumseal.governance.checks import check_change, check_chosen, check_since, check_sponsored
 from quorumseal.governance.differences import compare_policies
 from quorumseal.governance.memory import Memory
 from quorumseal.governance.plan import plan_of
@@ -40,7 +39,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    wishes = Wishes(since=arguments.since, chosen=frozenset(arguments.key))
+    wishes = Wishes(since=arguments.since, chosen=frozenset(arguments.key), is_unattended=arguments.yes)
     with open_agent(arguments) as agent:
         if not sign_what_waits(agent, arguments.proposal, wishes, yes=arguments.yes, as_json=arguments.json):
             _report_nothing(agent, as_json=arguments.json)
@@ -55,9 +54,9 @@ def sign_what_waits(agent: Agent, named: str | None, wishes: Wishes, *, yes: boo
     proposed = open_proposals(pending, agent)
     if named is not None:
         proposal = _find_named(agent, named, proposed)
-        _check(proposal, memory, wishes.since)
+        _check(proposal, memory, wishes)
     else:
-        sound = [each for each in proposed if _is_sound(each, memory, wishes.since)]
+        sound = [each for each in proposed if _is_sound(each, memory, wishes)]
         if sound:
             proposal = _choose(agent, sound, memory)
         else:
@@ -65,13 +64,13 @@ def sign_what_waits(agent: Agent, named: str | None, wishes: Wishes, *, yes: boo
             proposal = draft_change(plan_of(state.root, state.policy), wishes, enrolments, memory, at=now())
             if not compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy):
                 for each in proposed:
-                    _check(each, memory, wishes.since)
+                    _check(each, memory, wishes)
                 return False
             proposals.check_may_propose(agent, proposal)
     review = review_change(proposal, memory, at=now())
     name = agent.settings.name
     if name in review.signed_by and name not in awaited_signers(proposal, state):
-        proposals.report_proposal(agent, proposal, review, state, as_json=as_json)
+        proposals.report_proposal(agent, proposal, review, state, since=wishes.since, as_json=as_json)
     else:
         proposals.show_and_sign(agent, proposal, memory, since=wishes.since, yes=yes, as_json=as_json)
     return True
@@ -86,17 +85,18 @@ def _check_nothing_lost(agent: Agent, pending: Pending) -> None:
         raise ExplainedError(stale.code, reason, next_step, command=stale.command)
 
 
-def _check(proposal: Proposal, memory: Memory, since: datetime | None) -> None:
+def _check(proposal: Proposal, memory: Memory, wishes: Wishes) -> None:
     check_sponsored(proposal, memory, at=now())
     check_change(proposal, memory, at=now())
-    if since is not None:
-        check_since(proposal, memory, since)
+    check_chosen(proposal, wishes.chosen)
+    if wishes.since is not None:
+        check_since(proposal, memory, wishes.since)
 
 
-def _is_sound(proposal: Proposal, memory: Memory, since: datetime | None) -> bool:
+def _is_sound(proposal: Proposal, memory: Memory, wishes: Wishes) -> bool:
     """One that leaves a blocked key unrevoked may be its thief's; only a new log cannot wait."""
     try:
-        _check(proposal, memory, since)
+        _check(proposal, memory, wishes)
     except Refusal:
         return False
     policy, state = proposal.policy, memory.state
@@ -116,11 +116,9 @@ def _choose(agent: Agent, sound: list[Proposal], memory: Memory) -> Proposal:
 
 
 def _find_named(agent: Agent, name: str, proposed: list[Proposal]) -> Proposal:
-    found = [
-        each for each in proposed if each.policy.digest.startswith(f"sha256:{name.removeprefix('sha256:')}")
-    ]
-    if len(found) != 1:
-        reason = f"{'Several' if found else 'No'} open proposals begin with {as_word(name)}"
+    found = [each for each in proposed if proposals.name_of(each) == name]
+    if not found:
+        reason = f"No open proposal has the name {as_word(name)}"
         raise ExplainedError(
             "proposal.unknown",
             reason,

@@ -201,3 +201,22 @@ def test_a_policy_is_renewed_on_request_or_so_that_a_key_can_be_revoked() -> Non
     assert office.wish().policy.expires < office.now
     assert office.wish(renew=True).policy.expires > office.now + 364 * DAY
     assert office.wish(revoke=names("dan")).policy.expires > office.now
+
+
+def test_a_name_revokes_all_keys_that_it_ever_had_though_only_some_are_blocked() -> None:
+    office = GovernedOffice()
+    office.grant(enrolment("carol/2", agent="carol/witness", voucher="carol"))
+    office.grant(replace(SPARE, voucher=key("carol/2")))
+    office.block("carol", "alice bob", keys=frozenset(ids("carol/spare")))
+    assert revoked(office.wish()) == ids("carol/spare")
+    assert revoked(office.wish(revoke=names("carol"))) == ids("carol carol/2 carol/spare carol/witness")
+
+
+def test_unattended_no_key_is_listed_on_the_coordinators_word() -> None:
+    office, new, false = GovernedOffice(), enrolment("carol/2"), enrolment("carol/false")
+    read_out = frozenset({fingerprint(key("carol/2"))})
+    assert holds(office.wish(SPARE, is_unattended=True), "carol", "carol carol/spare carol/witness")
+    office.block("carol", "alice bob")
+    assert "Only the coordinator says" in refusal_of(lambda: office.wish(false, is_unattended=True))
+    assert "would not list the key" in refusal_of(lambda: office.wish(false, chosen=read_out))
+    assert holds(office.wish(new, is_unattended=True, chosen=read_out), "carol", "carol/2 carol/2/witness")

@@ -124,18 +124,28 @@ def test_a_policy_is_described_whole() -> None:
         ),
         ("machine", "ci (managers)"),
         ("products", "gadget and widget"),
-        ("  release", f"needs {both}; managers may ask, and does not count; security can veto"),
-        ("  revoke", "needs any 2 people; anybody may ask, and counts"),
+        ("  release", f"needs {both}; managers may ask, but not also approve; security can veto"),
+        ("  revoke", "needs any 2 people; anybody may ask, and also approve"),
         ("products", "gadget"),
         (
             "  break-glass",
-            f"needs {both} (checking scan); lasts 2 days; anybody may ask, and counts; scan may be waived",
+            (
+                "is a release in an emergency, which lapses unless the usual approvals follow; "
+                f"needs {both} (checking scan); lasts 2 days; "
+                "anybody may ask, and also approve; scan may be waived"
+            ),
         ),
         ("deadline", "3 business days (Mon-Fri 09:00-17:00 UTC, except 2027-05-01); 2 extensions"),
         ("invited", "engineering, then security"),
         ("emergencies", "3 a quarter; 10 minutes to veto; 3 days to report"),
         ("drill", "one person has all the keys, so verify refuses its releases"),
-        ("witnesses", "any 1 of alice, bob, carol, dan and rita must check the log"),
+        (
+            "witnesses",
+            (
+                "any 1 of alice, bob, carol, dan and rita must check the log before anything is published, "
+                "so that the coordinator cannot rewrite it; their agents do that for them"
+            ),
+        ),
         ("root", "any 2 of alice, bob and carol can change everything"),
     ]
 

@@ -71,7 +71,7 @@ def test_a_product_is_followed_to_another_rule_and_out_of_all() -> None:
         replace(release, products=names("widget")),
         replace(revoke, action=release.action, products=names("gadget new")),
     )
-    any_two = "needs any 2 people; anybody may ask, and counts"
+    any_two = "needs any 2 people; anybody may ask, and also approve"
     found = lines(POLICY, replace(POLICY, rules=moved))
     assert [each.partition(" (was: ")[0] for each in found] == [
         f"! release: of gadget {any_two}",
@@ -96,7 +96,7 @@ def test_people_and_keys_that_come_and_go_are_named() -> None:
         f"! dan: new key {fingerprint(key('dan/2'))}",
         f"! eve: new key {fingerprint(key('eve'))}",
         f"· rita: key removed: {fingerprint(key('rita'))}",
-        f"· revoked key: {key('old').id}",
+        f"· revoked key: {key('old').id} (never listed)",
     ]
 
 
@@ -150,7 +150,7 @@ def test_a_key_is_shown_with_its_kind_and_no_foreign_character() -> None:
 
 def test_keys_are_listed_with_their_owners() -> None:
     policy = replace(POLICY, release_keys=(SEAL,))
-    listed, described = dict(list_keys(policy, {key("bob").id})), dict(describe(ROOT, policy))
+    listed, described = dict(list_keys(policy, {key("bob").id}, {})), dict(describe(ROOT, policy))
     assert (listed["bob"], listed["bob's agent"]) == (
         f"{key_text(key('bob'))} (blocked)",
         key_text(key("bob/witness")),

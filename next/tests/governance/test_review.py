@@ -3,6 +3,7 @@ import pytest
 
 from quorumseal.governance.changes import Wishes, draft_change
 from quorumseal.governance.checks import check_sponsored
+from quorumseal.governance.description import list_keys
 from quorumseal.governance.founding import draft_log_change
 from quorumseal.governance.policy_file import read_plan
 from quorumseal.governance.review import Review, awaited_text, review_change
@@ -30,7 +31,10 @@ def test_the_releases_that_needed_a_stolen_key_or_its_witness_are_named() -> Non
     said = review(office, office.signed(office.wish(enrolment("carol/2"), since=theft), "bob"))
     assert (said.void, said.signed_by) == (("widget@1.1", "widget@1.3"), ("bob",))
     assert said.facts == (
-        "The revoked keys of carol still count up to the release of widget 1.0 on 4 Jan 2027, 09:01 UTC",
+        (
+            "What the revoked keys of carol signed after the release of widget 1.0 on 4 Jan 2027, 09:01 UTC "
+            "no longer counts; the rest stays good"
+        ),
     )
     assert said.warnings == ("These become void until they are approved afresh: widget@1.1 and widget@1.3",)
     assert said.unknowns == ("Whether the new keys are really those of carol: have them read out in a call",)
@@ -38,7 +42,7 @@ def test_the_releases_that_needed_a_stolen_key_or_its_witness_are_named() -> Non
     said = review(office, office.wish(revoke=names("carol"), since=theft - 2 * DAY))
     assert (said.void, said.facts) == (
         ("widget@1.0",),
-        ("The revoked keys of carol count for nothing that they ever signed",),
+        ("Nothing that the revoked keys of carol ever signed counts any longer",),
     )
 
 
@@ -126,3 +130,11 @@ def test_a_key_that_the_proposal_itself_lists_signs_in_nobodys_name() -> None:
         lambda: check_sponsored(unnamed, office.memory, at=office.now)
     )
     assert review(office, office.signed(forged, "bob")).signed_by == ("alice", "bob")
+
+
+def test_a_key_that_is_listed_no_more_is_revoked_by_its_owners_name_and_its_usual_fingerprint() -> None:
+    office, named = GovernedOffice(), f"{fingerprint(key('dan'))} of dan"
+    office.grant(remove=names("dan"))
+    assert named in [each.text for each in review(office, office.wish(revoke=names("dan"))).differences]
+    office.grant(revoke=names("dan"))
+    assert ("revoked", named) in list_keys(office.state.policy, set(), office.memory.owners)

@@ -89,12 +89,12 @@ def list_policies(audit: Audit) -> Iterator[AuditRow]:
     old = None
     for new in audit.policies():
         if audit.period.has(new.entry.at):
-            yield _compare(old, new)
+            yield _compare(old, new, audit)
         old = new
 
 
-def _compare(old: LoggedPolicy | None, new: LoggedPolicy) -> AuditRow:
-    found = compare_policies(old.root, old.policy, new.root, new.policy) if old else ()
+def _compare(old: LoggedPolicy | None, new: LoggedPolicy, audit: Audit) -> AuditRow:
+    found = compare_policies(old.root, old.policy, new.root, new.policy, audit.owners) if old else ()
     weaker = tuple(f"{each.about}: {each.text}" for each in found if each.weakens)
     others = tuple(f"{each.about}: {each.text}" for each in found if not each.weakens)
     what = "changed the policy" if old else f"founded {new.root.organisation}"

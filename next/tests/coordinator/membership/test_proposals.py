@@ -1,11 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 
+from coordinator.log.head import Head
 from coordinator.membership.operations import put_drafted, store_founding
 from coordinator.membership.papers import load_papers
-from coordinator.membership.proposals import MAX_PROPOSALS_PER_CALLER, PROPOSAL_LIFETIME, tend_proposals
+from coordinator.membership.proposals import (
+    MAX_PROPOSALS_PER_CALLER,
+    PROPOSAL_LIFETIME,
+    complete_proposals,
+    tend_proposals,
+)
 from coordinator.membership.roll import Roll
 from quorumseal.governance.founding import suggest_policy_file
 from quorumseal.kernel.documents import write_payload
@@ -145,3 +152,39 @@ def test_who_sends_a_proposal_first_cannot_displace_it_with_a_colleagues_signatu
 def test_no_signature_of_a_proposal_is_verified_before_its_size(served: Served) -> None:
     large = served.propose("", notes={"long": "x" * (1 << 20)})
     assert refusal_of(served.link("rita").put_proposal, large).code == "proposal.too_large"
+
+
+def test_a_founder_is_no_stranger_between_the_storing_of_the_founding_and_its_announcement(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    roles, known = {"alice": {"engineering"}, "bob": {"security"}}, list[bool]()
+    with Served(str(tmp_path / "database"), founded=False) as served:
+        membership, follow, link = served.api._membership, served.writer.reader.follow, served.link("alice")
+
+        def call_then_follow(head: Head | None, added: Sequence[bytes]) -> None:
+            membership.refresh()
+            known.append(membership.find_caller(secret("alice/witness").public.raw) is not None)
+            follow(head, added)
+
+        with served.storage.writing() as transaction:
+            policy_file = suggest_policy_file("acme", ["widget"], roles)
+            store_founding(transaction, policy_file, origin="acme/1", log_key=key("log"))
+        for name in roles:
+            invitation = served.invite(name)
+            served.link(invitation.key).enroll(enrolment_of(name, invitation.key))
+        (draft,) = link.get_pending().proposals
+        monkeypatch.setattr(served.writer.reader, "follow", call_then_follow)
+        for name in roles:
+            link.put_proposal(sign_proposal(draft, secret(name), None))
+        assert set(known) == {True}
+
+
+def test_a_proposal_that_waits_is_not_verified_again(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
+    served.link("dan").put_proposal(served.propose("alice"))
+    served.block("carol", "alice bob")
+    with served.storage.writing() as transaction, monkeypatch.context() as patch:
+        roll, costly = Roll(load_papers(transaction), served.state), list[object]()
+        for name in "check_follows", "merge_proposals", "awaited_signers":
+            patch.setattr(f"coordinator.membership.proposals.{name}", lambda *given: costly.append(given))
+        tend_proposals(transaction, roll, at=now())
+        assert (complete_proposals(roll), costly, len(load_papers(transaction).proposals)) == ([], [], 1)

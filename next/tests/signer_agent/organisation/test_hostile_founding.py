@@ -8,7 +8,7 @@ import pytest
 
 from quorumseal.cli.main import main
 from quorumseal.governance.founding import draft_founding, suggest_policy_file
-from quorumseal.governance.words import code_of
+from quorumseal.governance.words import code_of, code_of_log
 from quorumseal.rules.proposals import Proposal, open_enrolment
 from quorumseal.terminal.layout import Look
 from quorumseal.value import replace
@@ -17,6 +17,7 @@ from quorumseal.wire.link import LogPage
 from quorumseal.wire.parcels import Item, SignedItem, read_parcel, write_parcel
 from signer_agent.signing.statements import now
 from tests.governance.acme import enrolment, with_policy
+from tests.stage.agents import branch_of
 from tests.stage.documents import DAY, need
 from tests.stage.keys import key
 from tests.stage.office import Office
@@ -110,8 +111,11 @@ def test_a_newcomer_compares_the_policy_in_force_and_pins_the_first_root(alice: 
     office = Office(at=now() - DAY)
     first = office.state
     office.change(root=first.root)
-    assert alice.join(log_of(office), "--yes", "--code", first.policy.digest) == 3
-    assert alice.join(log_of(office), "--yes", "--code", office.state.policy.digest) == 0
+    assert alice.join(log_of(office), "--yes", "--code", code_of_log(first)) == 3
+    code = code_of_log(office.state)
+    office.ask()
+    assert alice.join(log_of(office), "--yes", "--code", code) == 0
+    assert alice.join(log_of(office), "--code", code) == 0
     assert first.root.digest in alice.trust_file.read_text()
     assert alice.join(log_of(office), "--code", "0" * 64) == 3
 
@@ -127,6 +131,21 @@ def test_a_policy_that_would_take_hours_to_read_is_neither_checked_nor_drawn(ali
         office = Office(at=now() - DAY, rules=rules)
     assert alice.join(log_of(office), "--yes") == 3
     assert "proposal.seats" in alice.screen
+
+
+def test_a_newcomer_is_not_started_on_a_fork_that_has_the_same_policy(alice: Founder) -> None:
+    true = Office(at=now() - DAY)
+    fork = branch_of(true)
+    true.ask()
+    withheld = log_of(fork)
+    fork.ask(version="6.6")
+    assert (true.state.policy, true.state.size) == (fork.state.policy, fork.state.size)
+    for log in withheld, log_of(fork):
+        for code in code_of_log(true.state), code_of(true.state.policy.digest):
+            assert (alice.join(log, "--yes", "--code", code), "join.code" in alice.screen) == (3, True)
+    assert alice.join(log_of(fork)) == 2
+    assert code_of_log(fork.state) in " ".join(alice.screen.split())
+    assert not alice.trust_file.exists()
 
 
 def test_a_home_serves_one_name(alice: Founder) -> None:

@@ -89,7 +89,9 @@ def test_newcomers_compare_the_code_and_count_once_the_root_has_listed_them(team
     assert team.run("ci", "policy edit --add ci --yes", ends=3).code == "proposal.not_yours"
     assert team.run("bob", "policy sign --yes --json").json["proposal"] is None
 
-    proposed = team.run("alice", "policy edit --add ci=builders --machine --yes").text
+    adding = "policy edit --add ci=builders --machine --yes"
+    assert team.run("alice", adding, ends=3).code == "enrolment.uncompared"
+    proposed = team.run("alice", f"{adding} --key {keys['key']}").text
     assert all(each in proposed for each in (keys["key"], keys["agent_key"], "It waits for bob or carol"))
     assert "It waits for bob or carol" in team.run("alice", "policy sign").text
     assert team.run("carol", f"policy sign {proposed.split()[-1]} --yes --json").json["adopted"]

@@ -34,7 +34,8 @@ def test_a_policy_is_edited_checked_and_signed_once_no_request_is_open(team: Tea
     longer = team.run("bob", "policy edit --yes --json").json["proposal"]
     team.run("alice", "policy edit policy.toml --yes")
     assert team.run("carol", "policy sign --yes", ends=3).code == "proposal.several"
-    assert team.run("carol", "policy sign xyz --yes", ends=3).code == "proposal.unknown"
+    assert len(longer) * 5 >= 256, "or two proposals could be made with one name"
+    assert team.run("carol", f"policy sign {longer[:-1]} --yes", ends=3).code == "proposal.unknown"
     assert "once the open requests have ended" in team.run("carol", f"policy sign {longer} --yes").text
     team.run("alice", "cancel widget@1.0 --yes")
     shown = team.run("alice", "policy show --json").json
@@ -54,13 +55,15 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: Team) -> None:
     assert "Keys of carol are blocked" in team.run("bob", "policy show").text
 
     assert "When the keys were stolen" in team.run("alice", "policy sign", ends=2).text
-    drafted = team.run("alice", f"policy sign --since {theft} --yes").text
+    assert team.run("alice", "policy sign --yes", ends=3).code == "enrolment.uncompared"
+    drafted = team.run("alice", f"policy sign --since {theft} --key {new} --yes").text
     assert (new in drafted, thiefs in drafted, "It waits for bob." in drafted) == (True, False, True)
-    assert (
-        team.run("bob", f"policy sign {drafted.split()[-1]} --since 2020-01-01 --yes", ends=3).code
-        == "proposal.unsafe"
-    )
-    signed = team.run("bob", "policy sign --yes --json").json
+    pasted = drafted.rpartition("quorumseal ")[2]
+    name, option, since = pasted.split()[2:]
+    assert (option, datetime.fromisoformat(f"{since}Z")) == ("--since", datetime.fromisoformat(theft))
+    for doubt in "--since 2020-01-01", f"--key {thiefs}":
+        assert team.run("bob", f"policy sign {name} {doubt} --yes", ends=3).code == "proposal.unsafe"
+    signed = team.run("bob", f"{pasted} --yes --json").json
     assert (signed["adopted"], signed["void"]) == (True, ["widget@1.1"])
     assert (team.state("1.0"), team.state("1.1")) == ("published", "revoked")
     team.release("1.2", approvers="bob carol-new")

@@ -27,7 +27,9 @@ def test_a_newcomer_takes_a_leavers_place_and_consumers_keep_their_trust_file(te
     line = team.run(OPERATOR, "coordinator invite dave --json").json["invitation"]
     joined = team.run("dave", f"join {line} {PLAIN} --json").json
     assert team.run("dave", f"start widget@1.1 {team.build('1.1')} --yes", ends=3).code == "key.unlisted"
-    assert joined["key"] in team.run("alice", "policy edit --add dave=release --yes").text
+    assert (
+        joined["key"] in team.run("alice", f"policy edit --add dave=release --key {joined['key']} --yes").text
+    )
     assert team.run("bob", "policy sign --yes --json").json["adopted"]
     team.release("1.1", approvers="bob dave")
 
@@ -101,7 +103,8 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
         joined = team.finish(team.spawn("carol-new", f"join {PLAIN}", stdin=message))
     assert "It has the code that you gave" in joined.text
     assert joined.text.endswith(sign)
-    team.run("alice", f"policy sign --since {theft} --yes")
+    [new] = re.findall(r"your key (\S+)", joined.text)
+    team.run("alice", f"policy sign --since {theft} --key {new} --yes")
     signed = team.run("bob", "policy sign --yes")
     assert signed.text.endswith("quorumseal start --again")
     give_status(team, signed)
