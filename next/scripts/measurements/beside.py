@@ -26,15 +26,17 @@ _OLD: Final = (str(Path(__file__).with_name("sides") / "old.py"),)
 
 
 class Size(NamedTuple):
-    """How much is measured.  One more round comes first, to warm up."""
+    """How much is measured."""
 
+    audited: int
+    """Releases that come first: they warm up, and only they are audited, since the old export is slow."""
     rounds: int
     releases_per_round: int
     lists: int
     audits: int
 
 
-_SMALLEST, _USUAL, _DEEP = Size(1, 2, 1, 1), Size(5, 20, 7, 3), Size(11, 80, 21, 5)
+_SMALLEST, _USUAL, _DEEP = Size(2, 1, 2, 1, 1), Size(8, 4, 15, 5, 3), Size(80, 11, 80, 21, 5)
 
 
 class Product:
@@ -98,7 +100,7 @@ def main() -> None:
 
 
 def _compare(old: Path, server: str | None, size: Size) -> None:
-    releases = (size.rounds + 1) * size.releases_per_round
+    releases = size.audited + size.rounds * size.releases_per_round
     title = f"{'PostgreSQL' if server else 'SQLite'}, {releases} releases"
     print(f"\n{title:36}{'new':>9}{'old':>9}{'ratio':>7}", flush=True)
     with ExitStack() as stack:
@@ -116,16 +118,17 @@ def _compare(old: Path, server: str | None, size: Size) -> None:
         def time_command(title: str, command: str, turns: int) -> None:
             _print(f"{title}, ms", in_turns(turns, lambda each: 1000 * each.seconds(command)))
 
+        in_turns(1, lambda each: each.release(size.audited))
         in_turns(1, lambda each: each.seconds("list"))  # compiles its modules
-        rounds = in_turns(size.rounds + 1, lambda each: each.release(size.releases_per_round))[1:]
+        time_command(f"export of {size.audited} releases", "export", 1)
+        time_command("audit of that pack", "audit", size.audits)
+        rounds = in_turns(size.rounds, lambda each: each.release(size.releases_per_round))
         _print(
             "decisions per second", [[each["rate"] for each in two] for two in rounds], more_is_better=True
         )
         _print("last approval to bundle, ms", [[1000 * each["wait"] for each in two] for two in rounds])
         time_command("list, first after them all", "list", 1)
         time_command("list", "list", size.lists)
-        time_command("export of a pack", "export", 1)
-        time_command("audit of that pack", "audit", size.audits)
 
 
 @contextmanager
