@@ -13,6 +13,7 @@ from coordinator.process.threads import Worker
 from coordinator.publication.documents import STATUS_NAME, StatusSigner, write_bundle
 from coordinator.publication.folder import PublicFolder
 from coordinator.publication.shelf import Shelf, files_beside
+from coordinator.storage.label_cache import LabelCache
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.writer import Writer
 from quorumseal.artifacts.beside import write_beside
@@ -20,9 +21,9 @@ from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import Refusal
 from quorumseal.rules.cases import load_case
-from quorumseal.rules.publication import bundle_name, witnessed_since
+from quorumseal.rules.publication import bundle_name, changes_publication, witnessed_since
 from quorumseal.rules.standing import Condition, standing_of
-from quorumseal.rules.witnessing import Witnessing
+from quorumseal.rules.state import LogState
 from quorumseal.wire.link import Published, Undelivered
 
 MAX_DELIVERY_WAIT_SECONDS: Final = 2.0
@@ -103,14 +104,14 @@ class Delivery:
         self._writer, self._statuses, self._folder = writer, statuses, folder
         self.worker = Worker(f"publisher to {folder.path}", self._work)
         self.obstacle: ExplainedError | None = None
-        self._witnessing: Witnessing | None = None
+        self._state: LogState | None = None
         self._reached = 0
         self._moved, self._writing_beside = threading.Condition(), threading.Lock()
 
     def wake(self, head: Head) -> None:
-        """Most entries are decisions, which change nothing that is published."""
-        if (witnessing := head.state.witnessing) != self._witnessing:
-            self._witnessing = witnessing
+        """Only for news: a needless round, and the rest after it, would delay the next bundle."""
+        before, self._state = self._state, head.state
+        if before is None or changes_publication(before, head.state):
             self.worker.wake()
 
     def find_place(self, head: Head, name: str, bundle: bytes, *, until: float) -> str | None:
@@ -161,6 +162,7 @@ class Delivery:
         while position < head.state.size and not self.worker.is_stopping:
             end = min(head.state.size, position + _ENTRIES_PER_READ)
             with self._writer.storage.reading(end) as transaction:
+                transaction.cache = LabelCache()  # each bundle asks for its policy several times
                 cases = witnessed_since(transaction, position)
                 bundles = [(bundle_name(case), write_bundle(case, transaction)) for case in cases]
                 bookmark = _bookmark_at(transaction, end)

@@ -3,11 +3,11 @@
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
+from functools import cache, partial
 from itertools import islice
 from typing import Final, TypeAlias
 
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
-from quorumseal.kernel.entries import EntryType
 from quorumseal.kernel.policy import Action, Log
 from quorumseal.kernel.roots import SignedPolicy
 from quorumseal.kernel.statements import MAX_OPEN_TIME
@@ -37,7 +37,7 @@ def make_bundle(case: Case, history: History, prove: Prover) -> Bundle:
     return Bundle(
         signed=load_policy(history, policy.digest).signed,
         entries=tuple(each.entry for each in case.chain),
-        proofs=_prove(case.chain[-1], _cosignatures_of(case, history), policy.log, history, prove),
+        proofs=_prove(case.chain[-1], _cosignatures_of(case.chain[-1], history), policy.log, history, prove),
     )
 
 
@@ -45,23 +45,41 @@ def witnessed_since(history: History, position: int) -> list[Case]:
     """Return the cases that got their bundle at a position or later, in the order of their commits."""
     cases: list[Case] = []
     earlier = history.find(labels.COSIGNATURES, newest=1, before=position)
-    before = None
+    before, policy_of = None, cache(partial(load_policy, history))
     while commits := history.find(labels.COMMITS, newest=1, before=before):
         commit = commits[0].entry
         if earlier and commit.at + MAX_OPEN_TIME + MAX_CLOCK_SKEW < earlier[0].entry.at:
             break  # its request had expired
-        case, before = load_case(history, commit.ceremony or ""), commits[0].position
-        if case.is_witnessed and _cosignatures_of(case, history)[-1].position >= position:
-            cases.append(case)
-        elif case.is_witnessed:
+        adopted, before = policy_of(commit.policy), commits[0].position
+        notes = _cosignatures_of(commits[0], history)
+        if len(notes) < adopted.policy.log.threshold:
+            continue
+        if notes[-1].position >= position:
+            cases.append(load_case(history, commit.ceremony or ""))
+        else:
             # Its witnesses saw all earlier commits.  Those of another policy may have needed others.
-            before = load_policy(history, commit.policy).position
+            before = adopted.position
     return cases[::-1]
 
 
-def _cosignatures_of(case: Case, history: History) -> list[Logged]:
-    found = history.find(labels.ceremony(case.request.digest))
-    return [each for each in found if each.entry.type is EntryType.NOTE and each.entry.ceremony is None]
+def changes_publication(before: LogState, after: LogState) -> bool:
+    """Decisions do not, nor does a release before its witnesses; a revocation is published at once (S3)."""
+    old, new = before.witnessing, after.witnessing
+    if before.policy.digest != after.policy.digest or old.proving != new.proving:
+        return True
+    kept, added = new.commits[: len(old.commits)], new.commits[len(old.commits) :]
+    cases = (before.open.get(each.request) for each in added)
+    return kept != old.commits or not all(case and case.request.action.releases for case in cases)
+
+
+def _cosignatures_of(commit: Logged, history: History) -> list[Logged]:
+    """Read from the end: the statements before a commit are many, and large."""
+    label, later = labels.ceremony(commit.entry.ceremony or ""), list[Logged]()
+    (found,) = history.find(label, newest=1)
+    while found.position > commit.position:
+        later.append(found)
+        (found,) = history.find(label, newest=1, before=found.position)
+    return [each for each in reversed(later) if each.entry.ceremony is None]
 
 
 def bundle_name(case: Case) -> str:

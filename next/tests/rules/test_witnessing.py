@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which cosignatures are logged, and that all which count make a bundle and a status that verify."""
 
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -9,7 +10,7 @@ from quorumseal.kernel.policy import Witness
 from quorumseal.kernel.status import open_status
 from quorumseal.proofs.log.cosignature import cosign
 from quorumseal.rules import publication
-from quorumseal.rules.publication import bundle_name, make_status, witnessed_since
+from quorumseal.rules.publication import bundle_name, changes_publication, make_status, witnessed_since
 from quorumseal.value import replace
 from tests.kernel.answers import OK, SKEW, answer
 from tests.rules.attempts import attempt, verdict
@@ -203,3 +204,21 @@ def test_a_publisher_finds_each_new_bundle_also_out_of_order() -> None:
         return "".join(each.request.version for each in witnessed_since(office.store, position))
 
     assert (since(0), since(bookmark), since(office.state.size)) == ("12345", "35", "")
+
+
+def test_only_witnesses_revocations_and_policies_change_what_is_published() -> None:
+    office = Office()
+
+    def is_news(act: Callable[[], object]) -> bool:
+        before = office.state
+        act()
+        return changes_publication(before, office.state)
+
+    asked = office.ask()
+    assert not is_news(lambda: office.approve(asked, "alice"))
+    assert not is_news(lambda: office.approve(asked, "carol"))
+    assert is_news(office.look)
+    revoking = office.ask(action="revoke")
+    assert is_news(lambda: office.approve(revoking))
+    assert is_news(lambda: office.release(action="release", version="2.0", witness=""))  # of unknown kind
+    assert is_news(lambda: office.change(notes=AT_ONCE))
