@@ -33,7 +33,7 @@ from quorumseal.rules.notes import (
     request_notes,
 )
 from quorumseal.rules.state import LogState, case_of
-from quorumseal.rules.statements import MAX_STATEMENT_BYTES, check_statement
+from quorumseal.rules.statements import MAX_STATEMENT_BYTES, check_new, check_statement
 from quorumseal.rules.turns import count_at_best, tally_of
 from quorumseal.rules.versions import check_not_held, check_quota, check_version, reports_due
 from quorumseal.value import replace
@@ -55,7 +55,11 @@ def admit(statement: Statement, key: Key, state: LogState, history: History, *, 
     policy = state.policy
     if isinstance(statement, Decision):
         check_open(case_of(statement.request, state, history))
-    check_statement(statement, key, policy, state.blocked, history, at=at)
+    check_statement(statement, key, policy, state.blocked, at=at)
+    if isinstance(statement, Decision):
+        require(not state.open[statement.request].has_decision(statement.digest), "statement.repeated")
+    else:
+        check_new(statement, history)
     match statement:
         case Request():
             _admit_request(statement, key, state, history, at)
@@ -161,10 +165,10 @@ def _admit_approval(approval: Approval, key: Key, case: Case, state: LogState, a
     own = [each for each in ceremony.decisions if each.decision.signer == name]
     require(not any(isinstance(each.decision, Rejection) for each in own), "decision.final", release=release)
 
-    roles = approval.roles & _roles_for(name, ceremony)
+    roles = approval.roles & _roles_for(name, case)
     needs = [need for need in (ceremony.rule.quorum if ceremony.rule else ()) if need.role in roles]
     if not needs:
-        is_requester = name in case.request.requesters and not _roles_for(name, ceremony)
+        is_requester = name in case.request.requesters and not _roles_for(name, case)
         raise Refusal(
             "decision.requester" if is_requester else "decision.no_role", signer=name, release=release
         )
@@ -189,13 +193,12 @@ def _admit_rejection(rejection: Rejection, key: Key, case: Case, at: datetime) -
     if not (tally.cancelled_by or tally.vetoed_by):
         earlier = (each.decision for each in ceremony.decisions if each.decision.signer == name)
         require(not any(isinstance(each, Rejection) for each in earlier), "decision.final", release=release)
-        require(bool(_roles_for(name, ceremony)), "decision.no_role", signer=name, release=release)
+        require(bool(_roles_for(name, case)), "decision.no_role", signer=name, release=release)
 
 
-def _roles_for(name: str, ceremony: Ceremony) -> set[str]:
+def _roles_for(name: str, case: Case) -> set[str]:
     """Return the roles in which a signer could have a seat (C4)."""
-    seats = count(replace(ceremony, decisions=()), ceremony.policy).seats
-    return {each.role for each in seats if name in each.awaited}
+    return {each.role for each in case.opening.seats if name in each.awaited}
 
 
 def _with(ceremony: Ceremony, decision: Decision, key: Key) -> Ceremony:

@@ -11,11 +11,12 @@ from quorumseal.kernel.ceremony import Ceremony, add_decision, open_ceremony
 from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.entries import Entry, EntryType, read_body
 from quorumseal.kernel.statements import Request
+from quorumseal.kernel.tally import Tally, count
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.refusal import require
 from quorumseal.rules import labels
 from quorumseal.rules.history import History, Logged
-from quorumseal.rules.notes import Block, Extension, Reminder, Report, request_notes
+from quorumseal.rules.notes import Block, Extension, Reminder, Report, RequestNotes, request_notes
 from quorumseal.rules.policies import load_policy
 from quorumseal.rules.statements import read_declaration
 from quorumseal.rules.witnessing import open_sighting
@@ -47,6 +48,9 @@ class Case(Value):
     """A ceremony, its declarations, its end, and who witnessed its commit."""
 
     ceremony: Ceremony
+    notes: RequestNotes
+    opening: Tally
+    """How it stood before any decision, with no key blocked."""
     chain: tuple[Logged, ...]
     """The request, one entry for each decision, and then perhaps the commit or abort."""
     declared: tuple[Declared, ...] = ()
@@ -54,6 +58,12 @@ class Case(Value):
     ended_at: datetime | None = None
     witnessed: Mapping[str, datetime]
     """When each witness first cosigned its commit."""
+
+    @classmethod
+    def of(cls, ceremony: Ceremony, logged: Logged) -> "Case":
+        """Return the case of a request that has just been logged."""
+        notes, opening = request_notes(ceremony.request), count(ceremony, ceremony.policy)
+        return cls(ceremony=ceremony, notes=notes, opening=opening, chain=(logged,), witnessed={})
 
     @property
     def request(self) -> Request:
@@ -77,7 +87,11 @@ class Case(Value):
     def deadline(self) -> datetime:
         """With its extensions."""
         extended = (each.deadline for each in self.declarations(Extension))
-        return min(max([request_notes(self.request).deadline, *extended]), self.request.expires)
+        return min(max([self.notes.deadline, *extended]), self.request.expires)
+
+    def has_decision(self, digest: str) -> bool:
+        """A decision counts only in its own ceremony, so no store need be asked."""
+        return any(each.decision.digest == digest for each in self.ceremony.decisions)
 
     def declarations(self, kind: type[_Declaration]) -> list[_Declaration]:
         return [each.declaration for each in self.declared if isinstance(each.declaration, kind)]
@@ -92,8 +106,7 @@ def load_case(history: History, request: str, *, before: int | None = None) -> C
     found = history.find(labels.ceremony(request), before=before)
     require(bool(found), "ceremony.unknown", request=request)
     policy = load_policy(history, found[0].entry.policy).policy
-    first = Case(ceremony=open_ceremony(policy, found[0].entry), chain=(found[0],), witnessed={})
-    return reduce(_continue, found[1:], first)
+    return reduce(_continue, found[1:], Case.of(open_ceremony(policy, found[0].entry), found[0]))
 
 
 def resume_case(history: History, case: Case, position: int) -> Case:
@@ -142,10 +155,10 @@ def labelled_cases(
 
 
 def newest_releases(
-    history: History, count: int, *, product: str | None = None, before: int | None = None
+    history: History, most: int, *, product: str | None = None, before: int | None = None
 ) -> list[tuple[int, str, str]]:
     """Return position, product and version of releases, by their first request, the newest first."""
-    found = reversed(history.find(labels.releases(product), newest=count, before=before))
+    found = reversed(history.find(labels.releases(product), newest=most, before=before))
     requests = (
         (each.position, read_payload(read_body(each.entry, Envelope).payload, Request)) for each in found
     )

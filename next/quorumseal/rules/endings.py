@@ -20,7 +20,7 @@ from quorumseal.value import replace
 
 def find_ending(case: Case, state: LogState, history: History, *, at: datetime) -> Ending | None:
     """Return how an open ceremony must end now, if it must."""
-    ending = _find_decided(case.ceremony, state) or _find_overtaken(case.request, state, history, at)
+    ending = _find_decided(case, state) or _find_overtaken(case.request, state, history, at)
     if ending is not None:
         return ending
     commits = commits_at(case, state)
@@ -31,13 +31,17 @@ def find_ending(case: Case, state: LogState, history: History, *, at: datetime) 
     return Ending.COMMITTED if commits else Ending.EXPIRED
 
 
-def _find_decided(ceremony: Ceremony, state: LogState) -> Ending | None:
-    tally = count(ceremony, ceremony.policy, state.blocked)
+def _find_decided(case: Case, state: LogState) -> Ending | None:
+    ceremony = case.ceremony
+    has_rejection = any(isinstance(each.decision, Rejection) for each in ceremony.decisions)
+    # Approvals alone change nothing that is asked here.
+    tally = (
+        count(ceremony, ceremony.policy, state.blocked) if has_rejection or state.blocked else case.opening
+    )
     if not tally.request_is_valid:
         return Ending.VOID
     if tally.cancelled_by:
         return Ending.CANCELLED
-    has_rejection = any(isinstance(each.decision, Rejection) for each in ceremony.decisions)
     if has_rejection and not count_at_best(ceremony, frozenset()).is_approved:
         return Ending.REJECTED
     if state.blocked and not count_at_best(ceremony, state.blocked).is_approved:
@@ -47,7 +51,7 @@ def _find_decided(ceremony: Ceremony, state: LogState) -> Ending | None:
 
 def _find_overtaken(request: Request, state: LogState, history: History, at: datetime) -> Ending | None:
     """A request ends once it would no longer be taken, so two never commit against each other."""
-    if any(supersedes(each.request, request) for each in state.open.values()):
+    if any(supersedes(each.request, request) for each in state.open.values() if each.notes.supersedes):
         return Ending.SUPERSEDED
     try:
         check_version(request, state, history, at=at)

@@ -28,7 +28,7 @@ from quorumseal.rules.history import History, Logged, Store
 from quorumseal.rules.notes import Block
 from quorumseal.rules.outcomes import Inheritance, head_before, list_outcomes, list_revocations
 from quorumseal.rules.policies import LoggedPolicy, find_first_position, load_policy, read_root
-from quorumseal.rules.statements import check_statement, open_declaration
+from quorumseal.rules.statements import check_new, check_statement, open_declaration
 from quorumseal.rules.terms import Terms, terms_of
 from quorumseal.rules.witnessing import SeenStatus, Witnessing, open_sighting
 from quorumseal.value import Value, replace
@@ -191,7 +191,7 @@ def _stated(state: LogState, logged: Logged, history: History) -> Folded:
         case = replace(state.open[name], ceremony=ceremony, chain=(*state.open[name].chain, logged))
         found_by.append(labels.statement(ceremony.decisions[-1].decision.digest))
     else:
-        case, request = Case(ceremony=ceremony, chain=(logged,), witnessed={}), ceremony.request
+        case, request = Case.of(ceremony, logged), ceremony.request
         version = labels.requests(request.product, request.version)
         found_by += [labels.statement(name), version]
         if not history.find(version, newest=1):
@@ -228,7 +228,8 @@ def count_note(folded: Folded, history: History) -> Folded:
     if "cosigned" in (entry.body or {}):
         return _count_cosignature(state, entry, history)
     declaration, key = open_declaration(read_body(entry, Envelope), state.policy)
-    check_statement(declaration, key, state.policy, state.blocked, history, at=entry.at)
+    check_statement(declaration, key, state.policy, state.blocked, at=entry.at)
+    check_new(declaration, history)
     require(
         entry.ceremony == (None if isinstance(declaration, Block) else declaration.request), "note.misplaced"
     )

@@ -19,6 +19,7 @@ from quorumseal.kernel.statements import Approval, Rejection, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.document import read_json
 from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.values import check_digest
 from quorumseal.refusal import Refusal, require
 from quorumseal.rules import labels
 from quorumseal.rules.history import History
@@ -29,6 +30,14 @@ MAX_STATEMENT_BYTES: Final = 4 << 10
 """Of any other, without the artifacts that an approval repeats."""
 
 _DECLARATIONS: Final[tuple[type[Declaration], ...]] = (Extension, Reminder, Report, Block)
+
+
+def find_decided_request(payload: bytes) -> str | None:
+    """Return the request that a decision claims to answer; None for any other statement."""
+    value = read_json(payload, max_bytes=MAX_DOCUMENT_BYTES)
+    if not isinstance(value, dict) or value.get("predicateType") not in (Approval.TYPE, Rejection.TYPE):
+        return None
+    return check_digest(Fields(value).object("predicate").text("request"))
 
 
 def read_statement(payload: bytes) -> Statement:
@@ -55,7 +64,7 @@ def open_declaration(envelope: Envelope, policy: Policy) -> tuple[Declaration, K
 
 
 def check_statement(
-    statement: Statement, key: Key, policy: Policy, blocked: Set[str], history: History, *, at: datetime
+    statement: Statement, key: Key, policy: Policy, blocked: Set[str], *, at: datetime
 ) -> None:
     name = statement.signer
     is_listed = any(each.name == name and key in each.keys for each in policy.signers)
@@ -68,4 +77,7 @@ def check_statement(
     require(is_timely, "statement.time", dated=statement.signed_at, now=at)
     limit = MAX_REQUEST_BYTES if isinstance(statement, Request) else MAX_STATEMENT_BYTES
     require(len(write_payload(statement)) <= limit, "statement.too_large", limit=limit)
+
+
+def check_new(statement: Statement, history: History) -> None:
     require(not history.find(labels.statement(statement.digest)), "statement.repeated")

@@ -8,7 +8,7 @@ from typing import Final
 from quorumseal.kernel.entries import Entry, EntryType, read_entry
 from quorumseal.kernel.ledger import Adoption
 from quorumseal.kernel.policy import Action
-from quorumseal.kernel.statements import Decision, Request, Statement
+from quorumseal.kernel.statements import Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.values import cut_to_milliseconds, digest_of
@@ -22,7 +22,12 @@ from quorumseal.rules.history import History, Store
 from quorumseal.rules.notes import Extension, Reminder, Report, request_notes
 from quorumseal.rules.proposals import Proposal, check_follows, must_wait, signed_policy_of
 from quorumseal.rules.state import LogState, advance, begin, case_of, count_note, fold
-from quorumseal.rules.statements import MAX_REQUEST_BYTES, MAX_STATEMENT_BYTES, read_statement
+from quorumseal.rules.statements import (
+    MAX_REQUEST_BYTES,
+    MAX_STATEMENT_BYTES,
+    find_decided_request,
+    read_statement,
+)
 
 MAX_STATUS_AGE: Final = timedelta(days=1)
 MAX_PAYLOAD_BYTES: Final = MAX_REQUEST_BYTES + MAX_STATEMENT_BYTES
@@ -50,6 +55,8 @@ class Step:
         state = self._founded
         require(len(envelope.payload) <= MAX_PAYLOAD_BYTES, "statement.too_large", limit=MAX_REQUEST_BYTES)
         # Unverified, it only says where it belongs.  The signature is verified once, as for any reader.
+        if (request := find_decided_request(envelope.payload)) is not None:
+            return self._decide(envelope, request)
         statement = read_statement(envelope.payload)
         if has_arrived(envelope, self.store):
             return statement
@@ -57,14 +64,8 @@ class Step:
             case Request():
                 require(statement.policy == state.policy.digest, "statement.policy")
                 require(self.at < statement.expires, "request.expired", expired=statement.expires)
-                self._log_in_chain(statement, envelope, statement.digest, None)
+                self._log_in_chain(envelope, statement.digest, None)
                 self._end([request_notes(statement).supersedes or ""])
-            case Decision():
-                case = case_of(statement.request, state, self.store)
-                check_open(case)
-                require(self.at < case.request.expires, "ceremony.expired", release=case.release)
-                self._log_in_chain(statement, envelope, statement.request, case.ceremony.last_entry)
-                self._end([statement.request])
             case Extension() | Reminder() | Report():
                 self._log_note(envelope.to_json(), statement.request)
             case _:
@@ -102,15 +103,26 @@ class Step:
             if _status_due(self._founded) <= self.at:
                 self._write_status()
 
-    def _log_in_chain(
-        self, statement: Statement, envelope: Envelope, name: str, previous: str | None
-    ) -> None:
+    def _decide(self, envelope: Envelope, request: str) -> Statement:
+        """Most statements are decisions, so only the kernel reads one."""
+        case = case_of(request, self._founded, self.store)
+        if case.has_decision(digest_of(envelope.payload)):
+            return read_statement(envelope.payload)
+        check_open(case)
+        require(self.at < case.request.expires, "ceremony.expired", release=case.release)
+        decision = self._log_in_chain(envelope, request, case.ceremony.last_entry)
+        self._end([request])
+        return decision
+
+    def _log_in_chain(self, envelope: Envelope, name: str, previous: str | None) -> Statement:
         entry = self._entry(EntryType.STATEMENT, envelope.to_json(), name, previous)
         folded = fold(self._founded, entry, self.store, at=self.at)
         ceremony = folded.state.open[name].ceremony
-        key = ceremony.decisions[-1].key if previous else ceremony.request_key
+        last = ceremony.decisions[-1] if previous else None
+        statement, key = (last.decision, last.key) if last else (ceremony.request, ceremony.request_key)
         admit(statement, key, self._founded, self.store, at=self.at)
         self.state = folded.keep(self.store)
+        return statement
 
     def _log_note(self, body: dict[str, JsonValue], ceremony: str | None = None) -> None:
         folded = fold(self._founded, self._entry(EntryType.NOTE, body, ceremony), self.store, at=self.at)

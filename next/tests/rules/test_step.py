@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a step writes, beyond what the rules demand."""
 
+from collections.abc import Sequence
 from datetime import timedelta
 
 import pytest
 
+from quorumseal.kernel import tally
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.history import MemoryStore
+from quorumseal.rules.history import Logged, MemoryStore
 from quorumseal.rules.notes import Reminder
 from quorumseal.rules.step import Step, has_arrived, next_change
 from tests.kernel.answers import TICK, answer
@@ -70,3 +72,22 @@ def test_each_signature_is_verified_once(monkeypatch: pytest.MonkeyPatch) -> Non
     office.declare(Reminder, "bob", request=asked.digest)
     office.approve(asked)
     assert len(verified) == 4
+
+
+def test_an_approval_short_of_the_quorum_is_neither_counted_nor_looked_up(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    office, asked_for, find = Office(), [], MemoryStore.find
+
+    def noting(store: MemoryStore, label: str, **bounds: int | None) -> Sequence[Logged]:
+        asked_for.append(label.split()[0])
+        return find(store, label, **bounds)
+
+    asked = office.ask()
+    monkeypatch.setattr(MemoryStore, "find", noting)
+    monkeypatch.delattr(tally, "fill_seats")
+    office.approve(asked, "alice")
+    assert asked_for == [
+        "released",
+        "revocations",
+    ]  # the same for all its approvals, so a store has them at hand
