@@ -92,6 +92,6 @@ GROUPS: Final = {
 # The other seams of add-ons; ``quorumseal.seams`` says what each module must have.
 INSPECTORS: Final[tuple[str, ...]] = ()
 AGENT_SERVICES: Final[tuple[str, ...]] = ()
-COORDINATOR_SERVICES: Final[tuple[str, ...]] = ()
+COORDINATOR_SERVICES: Final[tuple[str, ...]] = ("quorumseal_addons.pages.service",)
 FOLDERS_BESIDE: Final = ("approvals", "signatures", "timestamps")
 """What add-ons may publish beside a bundle, as ``PRODUCT@VERSION.FOLDER``."""

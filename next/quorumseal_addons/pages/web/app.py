@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What stands at which address."""
+
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager
+from typing import Final
+
+from starlette.applications import Starlette
+from starlette.routing import Route
+from starlette.types import ASGIApp
+
+from quorumseal.seams.outlets import OutletHost
+from quorumseal_addons.pages.settings import PagesSettings
+from quorumseal_addons.pages.web.request_filter import RequestFilter
+from quorumseal_addons.pages.web.threads import PageThreads
+
+MOUNTS: Final[Sequence[Callable[[OutletHost, PagesSettings, PageThreads], Sequence[Route]]]] = ()
+"""Each returns routes, and gets threads of its own: readers of pages cannot hold up a decision."""
+
+
+def make_app(host: OutletHost, settings: PagesSettings) -> ASGIApp:
+    pools = [(mount, PageThreads()) for mount in MOUNTS]
+    routes = [route for mount, threads in pools for route in mount(host, settings, threads)]
+
+    @asynccontextmanager
+    async def lifespan(_: Starlette) -> AsyncIterator[None]:
+        yield
+        for _mount, threads in pools:
+            threads.close()
+
+    writable = [route.path_regex for route in routes if "POST" in (route.methods or ())]
+    return RequestFilter(Starlette(routes=routes, lifespan=lifespan), settings.hosts, writable)

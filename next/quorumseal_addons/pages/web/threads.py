@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Threads that build pages, within limits."""
+
+import asyncio
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Final, TypeVar
+
+from quorumseal.refusal import Refusal
+
+BUSY: Final = "pages.busy"
+DEFAULT_THREADS: Final = 3
+MAX_WAITING_PAGES: Final = 32
+MAX_PAGE_SECONDS: Final = 10.0
+_Answer = TypeVar("_Answer")
+
+
+class PageThreads:
+    """Builds a bounded number of pages at once, each within a time limit.
+
+    After the limit the reader gets an error; the thread stays busy until the database answers.
+    """
+
+    def __init__(
+        self,
+        *,
+        threads: int = DEFAULT_THREADS,
+        waiting: int = MAX_WAITING_PAGES,
+        seconds: float = MAX_PAGE_SECONDS,
+    ) -> None:
+        self._pool = ThreadPoolExecutor(threads, thread_name_prefix="pages")
+        self._room = threads + waiting
+        self._seconds = seconds
+        self._busy = 0
+
+    async def run(self, work: Callable[[], _Answer]) -> _Answer:
+        """Run in a thread; refuse if too many wait, or if it takes too long."""
+        if self._busy >= self._room:
+            raise Refusal(BUSY)
+        self._busy += 1
+        done = asyncio.get_running_loop().run_in_executor(self._pool, work)
+        done.add_done_callback(self._finish)
+        try:
+            return await asyncio.wait_for(asyncio.shield(done), self._seconds)
+        except TimeoutError:
+            raise Refusal(BUSY) from None
+
+    def close(self) -> None:
+        self._pool.shutdown(cancel_futures=True)
+
+    def _finish(self, done: asyncio.Future[_Answer]) -> None:
+        self._busy -= 1
+        if not done.cancelled():
+            done.exception()  # marks the error as seen, if the reader has gone
