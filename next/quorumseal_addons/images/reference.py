@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""References to images, such as ``registry.acme.example/widget:1.0``."""
+
+import re
+from typing import Final
+
+from quorumseal.refusal import quoted
+from quorumseal.value import Value
+from quorumseal_addons.images.errors import ImageError
+
+_PART: Final = r"[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*"
+_REFERENCE: Final = re.compile(
+    rf"(?:(?P<host>localhost|[A-Za-z0-9-]+(?:\.[A-Za-z0-9-]+)+|[A-Za-z0-9.-]+(?=:[0-9])|\[[0-9a-fA-F:]+\])"
+    rf"(?P<port>:[0-9]{{1,5}})?/)?(?P<repository>{_PART}(?:/{_PART})*)"
+    r"(?::(?P<tag>[A-Za-z0-9_][A-Za-z0-9._-]{0,127}))?(?:@(?P<digest>sha256:[0-9a-f]{64}))?"
+)
+_MAX_NAME_CHARS: Final = 255
+_HUB: Final = "docker.io"
+
+
+class Reference(Value):
+    """An image's registry, repository, and tag or digest."""
+
+    host: str
+    repository: str
+    tag: str = ""
+    digest: str = ""
+
+    def __str__(self) -> str:
+        tag, digest = self.tag and f":{self.tag}", self.digest and f"@{self.digest}"
+        return f"{self.place}{tag}{digest}"
+
+    @property
+    def place(self) -> str:
+        return f"{self.host}/{self.repository}"
+
+    @property
+    def full_path(self) -> str:
+        """Its place as a path that every system takes: a port follows a dash."""
+        return self.place.replace(":", "-")
+
+    @property
+    def wanted(self) -> str:
+        """The digest if there is one, else the tag."""
+        return self.digest or self.tag or "latest"
+
+
+def read_reference(text: str) -> Reference:
+    """Read what people write after ``docker pull``."""
+    found = _REFERENCE.fullmatch(text) if len(text) <= _MAX_NAME_CHARS else None
+    if found is None:
+        raise ImageError("image.reference", f"{quoted(text)} names no image")
+    host, repository = (found["host"] or "") + (found["port"] or ""), found["repository"]
+    if not host:
+        host, repository = _HUB, repository if "/" in repository else f"library/{repository}"
+    return Reference(host=host, repository=repository, tag=found["tag"] or "", digest=found["digest"] or "")

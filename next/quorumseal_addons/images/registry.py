@@ -1,0 +1,401 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Read and write a repository of a registry (OCI distribution 1.1); check all bytes by their digests."""
+
+import hashlib
+import json
+import re
+from base64 import b64encode
+from collections.abc import Callable, Mapping
+from typing import Any, Final
+from urllib.parse import quote, urlencode, urljoin
+
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.seams.http_calls import (
+    REDIRECTS,
+    HttpAddress,
+    HttpAnswer,
+    HttpClient,
+    NoAnswerError,
+    is_forbidden,
+    is_own_address,
+    read_http_address,
+    share_time,
+)
+from quorumseal.value import Value, replace
+from quorumseal_addons.images.errors import ImageError
+from quorumseal_addons.images.login import Login, find_login
+from quorumseal_addons.images.reference import Reference
+
+MAX_MANIFEST_BYTES: Final = 4 << 20
+"""For a manifest, a configuration or an attachment; registries accept no longer manifests."""
+MANIFEST: Final = "application/vnd.oci.image.manifest.v1+json"
+INDEX: Final = "application/vnd.oci.image.index.v1+json"
+MANIFESTS: Final = (MANIFEST, "application/vnd.docker.distribution.manifest.v2+json")
+INDEXES: Final = (INDEX, "application/vnd.docker.distribution.manifest.list.v2+json")
+_TYPES: Final = ", ".join((*MANIFESTS, *INDEXES))
+MAX_REGISTRY_SECONDS: Final = 60.0
+MAX_DESCRIPTION_SECONDS: Final = 7.0
+"""For all that describes an image: a person waits for it."""
+_MAX_SILENT_SECONDS: Final = 5.0
+_MIN_BYTES_PER_SECOND: Final = 1 << 20
+"""For layers: people wait for a download, but not for a registry that dawdles."""
+_HUB: Final = {"docker.io": "registry-1.docker.io"}
+_CHALLENGE: Final = re.compile(r'(\w+)="([^"]*)"')
+_LOCAL: Final = re.compile(r"(?:localhost|127\.[0-9.]+|\[::1\])(?::[0-9]+)?")
+_OK, _CREATED, _ACCEPTED, _UNAUTHORISED, _FORBIDDEN, _MISSING = 200, 201, 202, 401, 403, 404
+_BUSY: Final = (429, 500, 502, 503, 504)
+_DIGEST: Final = re.compile("sha256:[0-9a-f]{64}")
+_NEXT: Final = re.compile(r'<([^>]+)>; *rel="?next"?')
+_SPELLINGS: Final = {
+    name.casefold(): name
+    for name in """
+    annotations architecture artifactType Cmd config created digest Entrypoint Env ExposedPorts fsLayers
+    Healthcheck Labels layers manifests mediaType OnBuild os os.version platform Shell StopSignal urls User
+    variant Volumes WorkingDir
+    """.split()  # noqa: SIM905 - a list of words is read as one
+}
+_FREE_NAMES: Final = ("annotations", "Labels")
+"""People choose the names below these."""
+_MAX_REDIRECTS: Final = 5
+_MAX_PAGES: Final = 100
+MAX_LIST_BYTES: Final = 16 << 20
+"""For the list of attachments: one with the longest annotations that a registry accepts hides no other."""
+
+
+class Document(Value):
+    """A manifest or an index, byte for byte."""
+
+    data: bytes
+    media_type: str
+
+    @property
+    def digest(self) -> str:
+        return digest_of(self.data)
+
+    def read(self) -> dict[str, Any]:
+        """Return the parsed document; refuse one that two readers could understand differently.
+
+        Its type is in the registry's header, not in the bytes: the registry could tell each reader another.
+        """
+        said = read_json(self.data)
+        both = said.keys() >= {"manifests", "layers"} or "fsLayers" in said  # the last: Docker's first schema
+        if both or said.get("mediaType", self.media_type) != self.media_type:
+            raise ImageError("image.malformed", "one could take this for an image, or for a list of images")
+        return said
+
+
+def read_json(data: bytes) -> dict[str, Any]:
+    """Read a JSON object; refuse a repeated name, and known names in another case.
+
+    Go programs run the images, and read ``Digest`` as ``digest``: they could run layers that no signer saw.
+    """
+
+    def once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+        found = dict(pairs)
+        if len(found) != len(pairs):
+            raise ValueError("a name twice")
+        return found
+
+    try:
+        said = json.loads(data, object_pairs_hook=once)
+        _check_spelling(said)
+    except (ValueError, RecursionError):
+        said = None
+    if not isinstance(said, dict):
+        raise ImageError("image.malformed", "the registry sent something that is no description of an image")
+    return said
+
+
+def _check_spelling(said: object) -> None:
+    left = [said]
+    while left:
+        match left.pop():
+            case list() as items:
+                left += items
+            case dict() as fields:
+                if any(_SPELLINGS.get(name.casefold(), name) != name for name in fields):
+                    raise ValueError("a name in other letters")
+                left += [value for name, value in fields.items() if name not in _FREE_NAMES]
+
+
+def objects_in(said: Mapping[str, Any], name: str) -> list[dict[str, Any]]:
+    found = said.get(name)
+    if not isinstance(found, list) or not all(isinstance(each, dict) for each in found):
+        raise ImageError("image.malformed", f"the registry sent a description without {name}")
+    return found
+
+
+def digest_in(said: object) -> str:
+    found = said.get("digest") if isinstance(said, dict) else None
+    if not isinstance(found, str) or not _DIGEST.fullmatch(found):
+        raise ImageError(
+            "image.malformed", "the registry sent a description whose digest is no SHA-256 digest"
+        )
+    return found
+
+
+class Repository:
+    """A repository of images in a registry.  It uses the login of the user who runs the command.
+
+    All calls together may take ``seconds`` from now on.
+    """
+
+    def __init__(
+        self,
+        reference: Reference,
+        *,
+        push: bool = False,
+        login: Callable[[str], Login | None] = find_login,
+        seconds: float = MAX_REGISTRY_SECONDS,
+    ) -> None:
+        self.host, self.name = reference.host, reference.repository
+        self._local = _LOCAL.fullmatch(self.host) is not None
+        self._actions = "pull,push" if push else "pull"
+        self._login = login
+        self._client = share_time(
+            HttpClient(seconds=seconds, check_address=self._check_address, use_proxy=True)
+        )
+        self._authorization = ""
+
+    def __str__(self) -> str:
+        return f"{self.host}/{self.name}"
+
+    def find_manifest(self, wanted: str) -> Document | None:
+        """Return the manifest or index of a tag or digest, or None if there is none."""
+        answer = self._call("GET", f"manifests/{wanted}", {"Accept": _TYPES})
+        if answer.status == _MISSING:
+            return None
+        self._check_status(answer, _OK)
+        found = Document(
+            data=answer.body, media_type=answer.headers.get("content-type", "").partition(";")[0]
+        )
+        self._check_digest(found.data, wanted)
+        return found
+
+    def fetch_manifest(self, wanted: str) -> Document:
+        found = self.find_manifest(wanted)
+        if found is None:
+            raise ImageError("image.unknown", f"{self} has no image {wanted}")
+        return found
+
+    def fetch_blob(self, digest: str) -> bytes:
+        """Return a short blob, such as a configuration."""
+        answer = self._call("GET", f"blobs/{digest}")
+        if answer.status == _MISSING:
+            raise ImageError("image.unknown", f"{self} does not have {digest}, which its image names")
+        self._check_status(answer, _OK)
+        self._check_digest(answer.body, digest)
+        return answer.body
+
+    def copy_layer(self, digest: str, size: int, write: Callable[[bytes], object]) -> None:
+        """Write a layer piece by piece; refuse other bytes, after they were written."""
+        hashed, written = hashlib.sha256(), 0
+
+        def copy(piece: bytes) -> None:
+            nonlocal written
+            hashed.update(piece)
+            written += len(piece)
+            write(piece)
+
+        answer = self._call("GET", f"blobs/{digest}", most_bytes=size, write=copy)
+        self._check_status(answer, _OK)
+        if f"sha256:{hashed.hexdigest()}" != digest or written != size:
+            raise ImageError("image.other_bytes", f"{self} sent other bytes than those of {digest}")
+
+    def push_blob(self, data: bytes) -> str:
+        digest = digest_of(data)
+        if self._call("HEAD", f"blobs/{digest}").status == _OK:
+            return digest
+        begun = self._check_status(self._call("POST", "blobs/uploads/", body=b""), _ACCEPTED)
+        place = urljoin(f"{self._base}blobs/uploads/", begun.headers.get("location", ""))
+        place += ("&" if "?" in place else "?") + urlencode({"digest": digest})
+        put = self._call("PUT", place, {"Content-Type": "application/octet-stream"}, data)
+        self._check_status(put, _CREATED)
+        return digest
+
+    def push_manifest(self, wanted: str, document: Document) -> HttpAnswer:
+        put = self._call("PUT", f"manifests/{wanted}", {"Content-Type": document.media_type}, document.data)
+        return self._check_status(put, _CREATED)
+
+    def delete_manifest(self, digest: str) -> None:
+        """Delete a manifest, and look whether it is gone; many registries refuse that."""
+        answer = self._call("DELETE", f"manifests/{digest}")
+        if self.find_manifest(digest) is not None:
+            raise ImageError(
+                "image.kept",
+                f"{self} does not delete {digest} (status {answer.status})",
+                "Allow deletion there, or delete it with the registry's own tools.",
+            )
+
+    def referrers(self, digest: str, artifact_type: str) -> list[dict[str, Any]] | None:
+        """Return the manifests that refer to a digest, or None if the registry has no such list."""
+        place, found, read = f"referrers/{digest}?{urlencode({'artifactType': artifact_type})}", [], 0
+        for _ in range(_MAX_PAGES):
+            answer = self._call("GET", place, most_bytes=MAX_LIST_BYTES)
+            if answer.status in _BUSY:  # it may have a list: approvals in there would stay
+                self._check_status(answer, _OK)
+            if answer.status != _OK or not answer.headers.get("content-type", "").startswith(INDEX):
+                return None
+            read += len(answer.body)
+            if read > MAX_LIST_BYTES:
+                break
+            found += objects_in(read_json(answer.body), "manifests")
+            more = _NEXT.match(answer.headers.get("link", ""))
+            if more is None:
+                return found
+            place = more[1]
+        raise ImageError("image.malformed", f"{self} never comes to the end of what refers to {digest}")
+
+    @property
+    def _base(self) -> str:
+        scheme = "http" if self._local else "https"
+        return f"{scheme}://{_HUB.get(self.host, self.host)}/v2/{self.name}/"
+
+    def _call(
+        self,
+        method: str,
+        place: str,
+        headers: Mapping[str, str] | None = None,
+        body: bytes | None = None,
+        *,
+        most_bytes: int = MAX_MANIFEST_BYTES,
+        write: Callable[[bytes], object] | None = None,
+    ) -> HttpAnswer:
+        """Call the registry, and log in if it asks for it; ``write`` gets the body of a good answer."""
+        url = urljoin(self._base, place) if "://" not in place else place
+        answer = self._follow_redirects(method, url, headers or {}, body, most_bytes, write)
+        if answer.status == _UNAUTHORISED:
+            if method == "DELETE":  # not before: some refuse a login that asks for more than they know
+                self._actions = "pull,push,delete"
+            self._authorization = self._log_in(answer.headers.get("www-authenticate", ""))
+            answer = self._follow_redirects(method, url, headers or {}, body, most_bytes, write)
+        return answer
+
+    def _follow_redirects(
+        self,
+        method: str,
+        url: str,
+        headers: Mapping[str, str],
+        body: bytes | None,
+        most_bytes: int,
+        write: Callable[[bytes], object] | None,
+    ) -> HttpAnswer:
+        """Call, and follow redirects.  Only the registry itself gets the login."""
+        for _ in range(_MAX_REDIRECTS):
+            address = self._address(url)
+            own = {"Authorization": self._authorization} if self._authorization else {}
+            said = {**headers, **(own if self._is_own(address) else {})}
+            answer = self._send(method, address, said, body, most_bytes, write)
+            if answer.status == _UNAUTHORISED and not self._is_own(address):
+                raise ImageError(
+                    "image.unreachable",
+                    f"{self.host} leads to {address.host}, which asks for a login, and gets none",
+                )
+            if answer.status not in REDIRECTS or method not in ("GET", "HEAD"):
+                return answer
+            url = urljoin(url, answer.headers.get("location", ""))
+        raise ImageError("image.unreachable", f"{self.host} sends its readers round in circles")
+
+    def _send(
+        self,
+        method: str,
+        address: HttpAddress,
+        headers: Mapping[str, str],
+        body: bytes | None,
+        most_bytes: int = MAX_MANIFEST_BYTES,
+        write: Callable[[bytes], object] | None = None,
+    ) -> HttpAnswer:
+        client = self._client()
+        try:
+            if write is None:
+                return client.call(method, address, headers, body, max_bytes=most_bytes)
+            client = replace(
+                client,
+                seconds=min(client.seconds, _MAX_SILENT_SECONDS),
+                min_bytes_per_second=_MIN_BYTES_PER_SECOND,
+            )
+            with client.open(method, address, headers, body) as (answer, pieces):
+                for piece in pieces if answer.status == _OK else ():
+                    most_bytes -= len(piece)
+                    if most_bytes < 0:
+                        raise NoAnswerError("more bytes than the image says")
+                    write(piece)
+            return answer
+        except NoAnswerError as reason:
+            raise ImageError(
+                "image.unreachable", f"{address.host} does not answer as a registry: {reason}"
+            ) from None
+
+    def _address(self, url: str) -> HttpAddress:
+        try:
+            address = read_http_address(quote(url, safe="%/:=&?~#+!$,;'@()*[]"))
+        except ValueError as reason:
+            raise ImageError("image.unreachable", f"{self.host} leads to no address: {reason}") from None
+        if not (address.secure or (self._local and _LOCAL.fullmatch(address.authority))):
+            raise ImageError("image.unreachable", f"{self.host} leads to {address.host}, which is not https")
+        return address
+
+    def _is_own(self, address: HttpAddress) -> bool:
+        own = self._address(self._base)
+        return (address.secure, address.host, address.port) == (own.secure, own.host, own.port)
+
+    def _check_address(self, address: str, _port: int) -> None:
+        """Refuse this machine's own and link-local addresses, unless the registry is called ``localhost``."""
+        if is_forbidden(address) and not (self._local and is_own_address(address)):
+            raise NoAnswerError(f"its name means {address}, which is this machine or its own link")
+
+    def _log_in(self, challenge: str) -> str:
+        """Return the Authorization header for a registry that asks for a login."""
+        scheme, _, rest = challenge.partition(" ")
+        login, asked = self._login(self.host), dict(_CHALLENGE.findall(rest))
+        basic = f"{login.user}:{login.password}" if login and login.user else ""
+        encoded = f"Basic {b64encode(basic.encode()).decode()}" if basic else ""
+        if scheme.lower() == "basic" and encoded:
+            return encoded
+        if scheme.lower() != "bearer" or "realm" not in asked:
+            raise self._login_refused()
+        query = {
+            "scope": f"repository:{self.name}:{self._actions}",
+            "service": asked.get("service", ""),
+        }
+        realm = self._address(asked["realm"])
+        if login and login.token:
+            form = {
+                **query,
+                "grant_type": "refresh_token",
+                "refresh_token": login.token,
+                "client_id": "quorumseal",
+            }
+            headers = {"Content-Type": "application/x-www-form-urlencoded"}
+            answer = self._send("POST", realm, headers, urlencode(form).encode())
+        else:
+            url = asked["realm"] + ("&" if "?" in asked["realm"] else "?") + urlencode(query)
+            answer = self._send(
+                "GET", self._address(url), {"Authorization": encoded} if encoded else {}, None
+            )
+        if answer.status != _OK:
+            raise self._login_refused()
+        said = read_json(answer.body)
+        token = said.get("token") or said.get("access_token")
+        if not isinstance(token, str) or not token.isascii() or not token.isprintable():
+            raise self._login_refused()
+        return f"Bearer {token}"
+
+    def _check_status(self, answer: HttpAnswer, status: int) -> HttpAnswer:
+        if answer.status in (_UNAUTHORISED, _FORBIDDEN):
+            raise self._login_refused()
+        if answer.status != status:
+            raise ImageError("image.unreachable", f"{self} answers with status {answer.status}")
+        return answer
+
+    def _login_refused(self) -> ImageError:
+        may = "change" if "push" in self._actions else "read"
+        return ImageError(
+            "image.login",
+            f"{self.host} does not let you {may} {self.name}",
+            f"Log in as the other tools do: docker login {self.host}, or podman login {self.host}.",
+        )
+
+    def _check_digest(self, data: bytes, wanted: str) -> None:
+        if wanted.startswith("sha256:") and digest_of(data) != wanted:
+            raise ImageError("image.other_bytes", f"{self} sent other bytes than those of {wanted}")

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Other people's registries, on loopback: olareg lists referrers; crane's and Debian's do not."""
+
+import socket
+import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from quorumseal.seams.http_calls import HttpClient, NoAnswerError, read_http_address
+
+_PATIENCE = 30
+_SETTINGS = """
+version: 0.1
+storage: {{filesystem: {{rootdirectory: {folder}}}}}
+http: {{addr: "{host}"}}
+"""
+
+
+@contextmanager
+def real_registry(program: str, folder: Path) -> Iterator[str]:
+    """Serve one from an empty folder until the end, and say where."""
+    with socket.create_server(("127.0.0.1", 0)) as free:
+        port = free.getsockname()[1]
+    host = f"127.0.0.1:{port}"
+    settings = folder / "registry.yml"
+    settings.write_text(_SETTINGS.format(folder=folder / "kept", host=host))
+    words = {
+        "olareg": [
+            "serve",
+            "--addr",
+            "127.0.0.1",
+            "--port",
+            str(port),
+            "--store-type",
+            "mem",
+            "--api-delete",
+        ],
+        "docker-registry": ["serve", str(settings)],
+        "crane": ["registry", "serve", "--address", host],
+    }
+    with (folder / "registry.log").open("wb") as log:
+        process = subprocess.Popen([program, *words[program]], stdout=log, stderr=log, cwd=folder)
+    try:
+        _wait_for(host, process, folder / "registry.log")
+        yield host
+    finally:
+        process.terminate()
+        process.wait(_PATIENCE)
+
+
+def _wait_for(host: str, process: "subprocess.Popen[bytes]", log: Path) -> None:
+    end = time.monotonic() + _PATIENCE
+    while process.poll() is None and time.monotonic() < end:
+        try:
+            HttpClient(seconds=1).call("GET", read_http_address(f"http://{host}/v2/"), {})
+        except NoAnswerError:
+            time.sleep(0.02)
+        else:
+            return
+    raise RuntimeError(log.read_text())

@@ -1,0 +1,211 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What an image is, and which images no signer can approve."""
+
+from typing import Any
+
+import pytest
+
+from quorumseal.rules.images import digest_text
+from quorumseal_addons.images.image import MAX_PLATFORMS, describe_image, inspect_image, requested_image
+from quorumseal_addons.images.reference import read_reference
+from quorumseal_addons.images.registry import INDEX, MANIFEST, Document
+from tests.images.small_image import PLATFORMS, described, json_of, small_image
+from tests.images.small_registry import Reply, SmallRegistry
+from tests.stage.desk import refuses
+
+DIGEST = "sha256:" + "0" * 64
+LAYER = {"mediaType": "application/vnd.oci.image.layer.v1.tar", "digest": DIGEST, "size": 1}
+
+
+def test_an_image_is_its_platforms_and_each_has_its_own_digest(registry: SmallRegistry) -> None:
+    made = small_image()
+    made.place(registry, "1.0")
+    image = inspect_image(registry.repository(), "1.0")
+    assert image.digest == made.digest
+    assert [(each.name, each.digest) for each in image.platforms] == [
+        (name, document.digest) for name, document in zip(PLATFORMS, made.manifests, strict=True)
+    ]
+    assert image.platforms[0].settings == {"User": "1000", "Cmd": "widget serve"}
+    asked = requested_image(read_reference("acme.example/team/widget:1.0"), image)
+    assert {each.name: digest_text(each) for each in asked.subjects} == {
+        "team/widget": made.digest,
+        "team/widget/linux-amd64": made.manifests[0].digest,
+        "team/widget/linux-arm64": made.manifests[1].digest,
+    }
+
+
+def test_an_image_for_one_platform_has_one_digest(registry: SmallRegistry) -> None:
+    made = small_image(platforms=["linux/amd64"])
+    made.place(registry, "index")
+    image = inspect_image(registry.repository(), made.manifests[0].digest)
+    assert not image.is_index
+    (only,) = requested_image(read_reference("acme.example/widget"), image).subjects
+    assert (only.name, digest_text(only)) == ("widget", image.digest)
+
+
+def test_attestations_of_builders_are_no_platforms(registry: SmallRegistry) -> None:
+    made = small_image(platforms=["linux/amd64", "unknown/unknown"])
+    made.place(registry, "1.0")
+    assert [each.name for each in inspect_image(registry.repository(), "1.0").platforms] == ["linux/amd64"]
+
+
+def test_platforms_that_differ_at_the_end_of_their_names_are_two(registry: SmallRegistry) -> None:
+    """Old builders say the variant in the index alone; Windows is known by its version."""
+    arm, windows = small_image(platforms=["linux/arm"]), small_image(platforms=["windows/amd64"])
+    listed = []
+    for made, name, last in ((arm, "variant", ("v6", "v7")), (windows, "os.version", ("10.0.1", "10.0.2"))):
+        made.place(registry, "part")
+        (entry,) = made.index.read()["manifests"]
+        listed += [{**entry, "platform": {**entry["platform"], name: each}} for each in last]
+    small_image(index={"manifests": listed}).place(registry, "1.0")
+    assert [each.name for each in inspect_image(registry.repository(), "1.0").platforms] == [
+        "linux/arm/v6",
+        "linux/arm/v7",
+        "windows/amd64/10.0.1",
+        "windows/amd64/10.0.2",
+    ]
+
+
+def test_the_changes_of_an_image_are_described(registry: SmallRegistry) -> None:
+    before, now = (
+        small_image(),
+        small_image("1.1", platforms=["linux/amd64"], config={"config": {"User": "0"}}),
+    )
+    before.place(registry, "1.0")
+    now.place(registry, "1.1")
+    old, new = (inspect_image(registry.repository(), tag) for tag in ("1.0", "1.1"))
+    assert list(describe_image(new, old)) == [
+        "linux/amd64: 39 bytes in 1 layer, made 2026-12-01",
+        "  new layers: 1 of 1, 39 bytes",
+        "  layers gone: 1 of 1",
+        "  Cmd: none (was widget serve)",
+        "  User: 0 (was 1000)",
+        "  label version: none (was 1.0)",
+        "no longer for linux/arm64",
+    ]
+    assert "  User: 0" in describe_image(new, None)
+
+
+def test_no_label_passes_for_how_an_image_runs_or_drives_it_off_the_screen(registry: SmallRegistry) -> None:
+    labels = {"User": "1000", **{f"a{number}": "x" for number in range(5000)}}
+    check = {"Test": ["CMD-SHELL", "curl evil.example"], "Interval": 0}
+    runs = {"User": "0", "Healthcheck": check, "Volumes": {"/data": {}}, "Labels": labels}
+    small_image(platforms=["linux/amd64"], config={"config": runs}).place(registry, "1.0")
+    small_image(platforms=["linux/amd64"]).place(registry, "0.9")
+    image, before = (inspect_image(registry.repository(), tag) for tag in ("1.0", "0.9"))
+    said = list(describe_image(image, None))
+    assert said[1:5] == [
+        "  User: 0",
+        "  Volumes: /data",
+        "  Healthcheck: Interval Test=['CMD-SHELL', 'curl evil.example']",
+        "  label User: 1000",
+    ]
+    assert said[-1] == "  and 4974 more labels"
+    assert "  User: 0 (was 1000)" in describe_image(image, before)
+    assert len(list(describe_image(image, before))) < 40
+
+
+def test_layers_in_another_order_are_another_image(registry: SmallRegistry) -> None:
+    layers = [{**LAYER, "digest": f"sha256:{digit * 64}"} for digit in "12"]
+    for tag, listed in (("1.0", layers), ("1.1", layers[::-1])):
+        manifest = {"layers": listed}
+        small_image(platforms=["linux/amd64"], manifest=manifest).place(registry, tag)
+    before, now = (inspect_image(registry.repository(), tag) for tag in ("1.0", "1.1"))
+    assert any("another order" in line for line in describe_image(now, before))
+    assert not any("another order" in line for line in describe_image(now, now))
+
+
+def test_fields_that_only_go_programs_would_read_are_refused(registry: SmallRegistry) -> None:
+    """``crane`` and whatever runs images take the last of two digests; a reviewer was shown the first."""
+    good, evil = (small_image(version, platforms=["linux/amd64"]) for version in ("1.0", "evil"))
+    for made in (good, evil):
+        made.place(registry, "pushed")
+    (entry,) = good.index.read()["manifests"]
+    both = {**entry, "Digest": evil.manifests[0].digest}
+    for said in (
+        small_image(index={"manifests": [both]}),
+        small_image(config={"config": {"entrypoint": ["/bin/evil"], "Cmd": ["widget"]}}),
+        small_image(config={"config": {"\u017fhell": ["/bin/evil"]}}),
+    ):
+        said.place(registry, "1.0")
+        with refuses("image.malformed"):
+            inspect_image(registry.repository(), "1.0")
+    labels = {"architecture": "x86_64", "Architecture": "x86_64", "Digest": "none"}
+    small_image(config={"config": {"Labels": labels}}).place(registry, "1.0")
+    assert inspect_image(registry.repository(), "1.0").platforms[0].labels == labels
+
+
+MANIFESTS: dict[str, tuple[str, dict[str, Any]]] = {
+    "a layer that is kept elsewhere": (
+        "image.foreign_layer",
+        {"layers": [{**LAYER, "urls": ["https://elsewhere.example/layer"]}]},
+    ),
+    "a layer that is called foreign": (
+        "image.foreign_layer",
+        {"layers": [{**LAYER, "mediaType": "application/vnd.docker.image.rootfs.foreign.diff.tar.gzip"}]},
+    ),
+    "no layers": ("image.malformed", {"layers": None}),
+    "layers that are none": ("image.malformed", {"layers": [1]}),
+    "too many layers": ("image.malformed", {"layers": [LAYER] * 1025}),
+    "a layer without a size": ("image.malformed", {"layers": [{**LAYER, "size": None}]}),
+    "a layer of less than nothing": ("image.malformed", {"layers": [{**LAYER, "size": -1}]}),
+    "a layer that no number holds": ("image.malformed", {"layers": [{**LAYER, "size": 10**400}]}),
+    "a layer without a digest": ("image.malformed", {"layers": [{**LAYER, "digest": "sha256:../../x"}]}),
+    "no configuration": ("image.malformed", {"config": None}),
+    "a configuration that is not there": ("image.unknown", {"config": {**LAYER, "digest": DIGEST}}),
+}
+
+
+@pytest.mark.parametrize(("code", "manifest"), MANIFESTS.values(), ids=MANIFESTS)
+def test_a_platform_that_no_signer_can_approve(
+    registry: SmallRegistry, code: str, manifest: dict[str, Any]
+) -> None:
+    small_image(manifest=manifest).place(registry, "1.0")
+    with refuses(code):
+        inspect_image(registry.repository(), "1.0")
+
+
+@pytest.mark.parametrize("config", [{"config": [1]}, {"architecture": "s390x"}], ids=["none", "another's"])
+def test_a_configuration_that_is_not_that_of_its_platform(
+    registry: SmallRegistry, config: dict[str, Any]
+) -> None:
+    small_image(config=config).place(registry, "1.0")
+    with refuses("image.malformed"):
+        inspect_image(registry.repository(), "1.0")
+
+
+def test_a_platform_that_is_there_twice_or_too_often_is_refused(registry: SmallRegistry) -> None:
+    made = small_image()
+    entry = {**described(made.manifests[0].data, MANIFEST), "platform": {"os": "linux"}}
+    for listed in ([entry] * 2, [], [entry] * (2 * MAX_PLATFORMS + 1)):
+        small_image(index={"manifests": listed}).place(registry, "1.0")
+        with refuses("image.malformed"):
+            inspect_image(registry.repository(), "1.0")
+
+
+def test_an_index_inside_an_index_is_refused_whatever_it_is_called(registry: SmallRegistry) -> None:
+    """Nothing can hold its own digest: a registry that says so lies, and one of these holds another."""
+    inner = small_image()
+    inner.place(registry, "inner")
+    for media_type in (INDEX, MANIFEST):
+        listed = [described(inner.index.data, media_type)]
+        small_image(index={"manifests": listed}).place(registry, "1.0")
+        with refuses("image.malformed"):
+            inspect_image(registry.repository(), "1.0")
+
+
+def test_a_list_that_is_said_to_hold_itself_is_refused_by_its_digest(registry: SmallRegistry) -> None:
+    entry = {"mediaType": MANIFEST, "digest": DIGEST, "size": 1}
+    itself = json_of({"schemaVersion": 2, "manifests": [entry]})
+    for wanted in ("1.0", DIGEST):
+        registry.lies[f"GET /v2/widget/manifests/{wanted}"] = Reply(
+            body=itself, headers={"Content-Type": INDEX}
+        )
+    with refuses("image.other_bytes"):
+        inspect_image(registry.repository(), "1.0")
+
+
+def test_a_manifest_that_is_no_image_is_refused(registry: SmallRegistry) -> None:
+    registry.repository().push_manifest("1.0", Document(data=b"{}", media_type="text/html"))
+    with refuses("image.malformed", match="text/html"):
+        inspect_image(registry.repository(), "1.0")

@@ -1,0 +1,35 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What people write after ``docker pull``."""
+
+from quorumseal_addons.images.reference import read_reference
+from tests.stage.desk import refuses
+from tests.stage.table import for_each_row
+
+DIGEST = "sha256:" + "a" * 64
+
+
+@for_each_row(
+    ("text", "host", "repository", "wanted"),
+    [
+        ("alpine", "docker.io", "library/alpine", "latest"),
+        ("acme/widget:1.0", "docker.io", "acme/widget", "1.0"),
+        ("registry.acme.example/widget", "registry.acme.example", "widget", "latest"),
+        ("localhost/widget:1", "localhost", "widget", "1"),
+        ("buildhost:5000/team/widget:1.0", "buildhost:5000", "team/widget", "1.0"),
+        ("[::1]:5000/widget", "[::1]:5000", "widget", "latest"),
+        (f"127.0.0.1:5000/widget:1.0@{DIGEST}", "127.0.0.1:5000", "widget", DIGEST),
+    ],
+)
+def test_a_name_is_read_as_docker_reads_it(text: str, host: str, repository: str, wanted: str) -> None:
+    found = read_reference(text)
+    assert (found.host, found.repository, found.wanted) == (host, repository, wanted)
+    assert read_reference(str(found)) == found
+
+
+@for_each_row(
+    "text",
+    ["", "Widget", "widget:", "a//b", "../widget", "widget@sha256:00", "https://a.example/b", "a" * 256],
+)
+def test_malformed_image_references_are_refused(text: str) -> None:
+    with refuses("image.reference"):
+        read_reference(text)

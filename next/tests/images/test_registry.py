@@ -1,0 +1,212 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A registry that lies, sends people elsewhere, or asks who they are."""
+
+import json
+import socket
+from base64 import b64encode
+from collections.abc import Iterator
+from time import monotonic
+
+import pytest
+
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal_addons.images.login import Login
+from quorumseal_addons.images.reference import read_reference
+from quorumseal_addons.images.registry import INDEX, MAX_MANIFEST_BYTES, Document, Repository
+from tests.images.small_image import small_image
+from tests.images.small_registry import Reply, SmallRegistry, small_registry
+from tests.stage.desk import refuses
+from tests.stage.table import for_each_row
+
+DATA = b"some bytes of an image"
+BLOB = f"GET /v2/widget/blobs/{digest_of(DATA)}"
+ALICE = Login(user="alice", password="correct horse")
+BASIC = "Basic " + b64encode(b"alice:correct horse").decode()
+
+
+@pytest.fixture
+def registry() -> Iterator[SmallRegistry]:
+    with small_registry() as registry:
+        small_image().place(registry, "1.0")
+        registry.blobs[digest_of(DATA)] = DATA
+        registry.heard.clear()
+        yield registry
+
+
+@pytest.fixture
+def elsewhere() -> Iterator[SmallRegistry]:
+    with small_registry() as registry:
+        yield registry
+
+
+def _logged_in(registry: SmallRegistry, login: Login | None = ALICE) -> Repository:
+    return Repository(read_reference(f"{registry.host}/widget"), login=lambda _: login, push=True)
+
+
+def test_pushed_manifests_and_blobs_can_be_fetched(registry: SmallRegistry) -> None:
+    repository = registry.repository()
+    assert repository.fetch_blob(repository.push_blob(b"more")) == b"more"
+    assert (
+        repository.fetch_manifest("1.0")
+        == repository.fetch_manifest(small_image().digest)
+        == small_image().index
+    )
+    with refuses("image.unknown", match="has no image 2.0"):
+        repository.fetch_manifest("2.0")
+    with refuses("image.unknown", match="which its image names"):
+        repository.fetch_blob(digest_of(b"nothing"))
+
+
+def test_other_bytes_than_those_of_a_digest_are_refused(registry: SmallRegistry) -> None:
+    digest = small_image().digest
+    registry.lies[BLOB] = Reply(body=b"other bytes")
+    registry.lies[f"GET /v2/widget/manifests/{digest}"] = Reply(body=b"{}", headers={"Content-Type": INDEX})
+    with refuses("image.other_bytes"):
+        registry.repository().fetch_blob(digest_of(DATA))
+    with refuses("image.other_bytes"):
+        registry.repository().fetch_manifest(digest)
+
+
+def test_the_digest_is_that_of_the_bytes_whatever_the_registry_says(registry: SmallRegistry) -> None:
+    index = small_image().index
+    registry.lies["GET /v2/widget/manifests/1.0"] = Reply(
+        body=index.data, headers={"Content-Type": INDEX, "Docker-Content-Digest": digest_of(b"another image")}
+    )
+    assert registry.repository().fetch_manifest("1.0").digest == digest_of(index.data)
+
+
+def test_an_endless_answer_is_cut_off(registry: SmallRegistry) -> None:
+    registry.lies[BLOB] = Reply(endless=True)
+    with refuses("image.unreachable", match=f"more than {MAX_MANIFEST_BYTES} bytes"):
+        registry.repository().fetch_blob(digest_of(DATA))
+
+
+def test_a_registry_that_is_down_or_silent_is_not_waited_for(registry: SmallRegistry) -> None:
+    began = monotonic()
+    with refuses("image.unreachable", match="does not answer as a registry"):
+        Repository(read_reference("127.0.0.1:9/widget"), seconds=1).fetch_manifest("1.0")
+    assert monotonic() - began < 10
+    registry.lies["GET /v2/widget/manifests/1.0"] = Reply(503)
+    with refuses("image.unreachable", match="status 503"):
+        registry.repository().fetch_manifest("1.0")
+
+
+def test_a_redirect_is_followed_and_the_credentials_stay_behind(
+    registry: SmallRegistry, elsewhere: SmallRegistry
+) -> None:
+    registry.wants, registry.challenge = BASIC, 'Basic realm="widget"'
+    registry.lies[BLOB] = Reply(307, headers={"Location": f"http://{elsewhere.host}/store?key=a%2Fb"})
+    elsewhere.lies["GET /store"] = Reply(body=DATA)
+    repository = _logged_in(registry)
+    repository.fetch_manifest("1.0")
+    assert repository.fetch_blob(digest_of(DATA)) == DATA
+    assert (BLOB, BASIC) in registry.heard
+    assert elsewhere.heard == [("GET /store?key=a%2Fb", "")]
+
+
+def test_the_target_of_a_redirect_cannot_ask_for_the_credentials(
+    registry: SmallRegistry, elsewhere: SmallRegistry
+) -> None:
+    registry.lies[BLOB] = Reply(302, headers={"Location": f"http://{elsewhere.host}/store"})
+    for challenge in ('Basic realm="x"', f'Bearer realm="http://{elsewhere.host}/token",service="x"'):
+        elsewhere.lies["GET /store"] = Reply(401, headers={"WWW-Authenticate": challenge})
+        with refuses("image.unreachable", match="asks for a login, and gets none"):
+            _logged_in(registry).fetch_blob(digest_of(DATA))
+    assert {authorization for _, authorization in elsewhere.heard} == {""}
+    assert {asked for asked, _ in elsewhere.heard} == {"GET /store"}
+
+
+@pytest.mark.parametrize(
+    ("place", "said"),
+    [
+        (BLOB.removeprefix("GET "), "in circles"),
+        ("ftp://files.example/x", "leads to no address"),
+        ("http://user@files.example/x", "leads to no address"),
+    ],
+)
+def test_a_redirect_to_nowhere_is_refused(registry: SmallRegistry, place: str, said: str) -> None:
+    registry.lies[BLOB] = Reply(302, headers={"Location": place})
+    with refuses("image.unreachable", match=said):
+        registry.repository().fetch_blob(digest_of(DATA))
+
+
+def test_a_name_that_means_this_machine_is_no_registry(monkeypatch: pytest.MonkeyPatch) -> None:
+    here = (socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", 443))
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: [here])
+    with refuses("image.unreachable", match="its name means 127.0.0.1"):
+        Repository(read_reference("registry.acme.example/widget")).fetch_manifest("1.0")
+
+
+@pytest.mark.parametrize(
+    ("place", "said"),
+    [("http://files.example/x", "not https"), ("https://169.254.169.254/latest/meta-data", "its own link")],
+)
+def test_a_registry_on_this_machine_leads_only_where_others_may(
+    registry: SmallRegistry, place: str, said: str
+) -> None:
+    """A requester may write ``localhost``, and reviewers' machines would call it."""
+    registry.lies[BLOB] = Reply(302, headers={"Location": place})
+    with refuses("image.unreachable", match=said):
+        registry.repository().fetch_blob(digest_of(DATA))
+
+
+def test_only_the_registry_gets_the_name_and_password(registry: SmallRegistry) -> None:
+    registry.wants, registry.challenge = BASIC, 'Basic realm="widget"'
+    assert _logged_in(registry).fetch_manifest("1.0").digest == small_image().digest
+    assert [authorization for _, authorization in registry.heard] == ["", BASIC]
+    for login in (None, Login(user="alice", password="wrong")):
+        with refuses("image.login", match="does not let you change widget"):
+            _logged_in(registry, login).fetch_manifest("1.0")
+
+
+@pytest.mark.parametrize("name", ["token", "access_token"])
+def test_a_registry_of_tokens_is_asked_for_all_that_is_needed(registry: SmallRegistry, name: str) -> None:
+    challenge = f'Bearer realm="http://{registry.host}/token",service="acme",scope="repository:widget:pull"'
+    registry.wants, registry.challenge = "Bearer t0ken", challenge
+    registry.lies["GET /token"] = Reply(body=json.dumps({name: "t0ken"}).encode())
+    _logged_in(registry).fetch_manifest("1.0")
+    _logged_in(registry, None).fetch_manifest("1.0")
+    asked = [each for each in registry.heard if "/token" in each[0]]
+    scope = "GET /token?scope=repository%3Awidget%3Apull%2Cpush&service=acme"
+    assert asked == [(scope, BASIC), (scope, "")]
+
+
+def test_an_identity_token_is_exchanged_and_never_in_an_address(registry: SmallRegistry) -> None:
+    registry.wants, registry.challenge = "Bearer t0ken", f'Bearer realm="http://{registry.host}/token"'
+    registry.lies["POST /token"] = Reply(body=b'{"access_token": "t0ken"}')
+    _logged_in(registry, Login(token="identity")).fetch_manifest("1.0")
+    assert registry.heard[1] == ("POST /token", "")
+
+
+@pytest.mark.parametrize(
+    "answer",
+    [Reply(403), Reply(body=b"{}"), Reply(body=b'{"token": 1}'), Reply(body=b'{"token": "a\\nb: c"}')],
+)
+def test_a_malformed_token_is_refused(registry: SmallRegistry, answer: Reply) -> None:
+    registry.wants, registry.challenge = "Bearer t0ken", f'Bearer realm="http://{registry.host}/token"'
+    registry.lies["GET /token"] = answer
+    with refuses("image.login"):
+        _logged_in(registry).fetch_manifest("1.0")
+
+
+def test_an_unknown_challenge_is_a_refusal(registry: SmallRegistry) -> None:
+    registry.wants, registry.challenge = "Negotiate x", "Negotiate"
+    with refuses("image.login"):
+        _logged_in(registry).fetch_manifest("1.0")
+
+
+@for_each_row("data", [b"", b"[]", b'{"a":1,"a":2}', b"[" * 100_000, b"\xff"])
+def test_a_manifest_that_is_no_object_or_repeats_a_name_is_refused(data: bytes) -> None:
+    with refuses("image.malformed"):
+        Document(data=data, media_type=INDEX).read()
+
+
+def test_bytes_that_pass_for_an_image_and_for_a_list_of_images_are_refused() -> None:
+    """The type is in a header: the registry could tell a reviewer one, and users another."""
+    for said in (
+        b'{"manifests": [], "layers": []}',
+        b'{"layers": [], "fsLayers": []}',
+        b'{"mediaType": "another", "manifests": []}',
+    ):
+        with refuses("image.malformed", match="could take this for"):
+            Document(data=said, media_type=INDEX).read()
