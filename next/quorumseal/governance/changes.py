@@ -68,6 +68,7 @@ def draft_change(
             without_keys.discard(name)
     has_ended = plan.expires == state.policy.expires and plan.expires <= at and bool(doomed)
     plan = replace(plan, without_keys=frozenset(without_keys), expires=None if has_ended else plan.expires)
+    plan = replace(plan, release_keys=tuple(each for each in plan.release_keys if each.key.id not in doomed))
     check_plan(plan, is_founding=False)
     keyring = replace(old, signing=signing, agents=agents, revoked=_revoke(doomed, wishes.since, memory, at))
     past = Past(root=state.root, history=state.policy.lineage, seen=memory.heads[-1])

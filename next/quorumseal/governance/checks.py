@@ -39,7 +39,7 @@ def check_founding(
     if root is None or root.organisation != organisation:
         raise unsafe(f"What the coordinator proposes does not found {organisation}")
     check_follows(proposal, None, MemoryStore())
-    keyring = replace(keyring_of(policy), revoked=(), release_keys=())
+    keyring = replace(keyring_of(policy), revoked=())
     _check_drafted(proposal, root, keyring, Past(), at_once=False, at=at)
     if keyring.keys_of(name) != own:
         raise unsafe(f"The founding does not list the keys of this home, and no others, for {name}")

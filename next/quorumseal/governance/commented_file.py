@@ -7,12 +7,13 @@ from datetime import datetime, time
 from typing import Final
 
 from quorumseal.governance.plan import Plan
-from quorumseal.kernel.policy import Rule
+from quorumseal.kernel.policy import ReleaseKey, Rule
+from quorumseal.kernel.signers import load_key
 from quorumseal.rules.calendar import write_span
 from quorumseal.value import instant_text
 
 _FILE: Final = """\
-# Who may release what.  Keys are not written here: they come by `join`.
+# Who may release what.  People's keys are not here: they come by `join`.
 organisation = {organisation}
 # Nothing is released after this day.  Left out, it is a year from now.
 {expires}
@@ -46,6 +47,9 @@ threshold = {witness_threshold}
 #   waivable          the checks that a request may waive
 #   lasts             of a break-glass or hold; at most "14d"
 {rules}
+# A release key signs approved releases of its products for gpg, cosign and
+# others.  `quorumseal release-key create` makes one, and writes its lines.
+{release_keys}
 # What the coordinator enforces.  Times are like "10m", "12h" and "3d";
 # a deadline may also be in business days or hours, like "3bd" and "8bh".
 [terms]
@@ -79,6 +83,7 @@ def write_plan(plan: Plan) -> str:
         witnesses='# members = ["alice"]' if plan.witnesses is None else f"members = {_toml(plan.witnesses)}",
         witness_threshold=plan.witness_threshold,
         rules="".join(f"\n[[rule]]\n{_lines(_rule_fields(rule))}" for rule in plan.rules),
+        release_keys="".join(map(write_release_key, plan.release_keys)),
         terms=terms,
         deadline=_toml(write_span(terms.deadline)),
         turns=_toml(terms.turns),
@@ -86,6 +91,12 @@ def write_plan(plan: Plan) -> str:
         report_within=_toml(write_span(terms.report_within)),
         calendar=_lines(terms.calendar.to_json().items()),
     )
+
+
+def write_release_key(listed: ReleaseKey) -> str:
+    key = load_key(listed.key)
+    fields = ("key", key.ssh_line if key and key.is_plain else "unusable"), ("products", listed.products)
+    return f"[[release_key]]\n{_lines(fields)}"
 
 
 def _expires(at: datetime | None) -> str:

@@ -12,6 +12,7 @@ from quorumseal.governance.words import (
     calendar_text,
     former_key_text,
     key_text,
+    release_key_text,
     root_text,
     rule_text,
     some_of,
@@ -48,10 +49,7 @@ def describe(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line
         ),
         *_rules(policy),
         *_terms(terms_of(policy)),
-        *(
-            ("release key", f"{key_text(each.key)} signs {all_of(each.products)}")
-            for each in policy.release_keys
-        ),
+        *(("release key", release_key_text(each.key, each.products)) for each in policy.release_keys),
         ("witnesses", f"{some_of(policy.log.threshold, witnesses)} {_WITNESSING}"),
         ("root", f"{root_text(root)} can change everything"),
     ]

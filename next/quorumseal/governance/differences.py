@@ -19,6 +19,7 @@ from quorumseal.governance.words import (
     expiry_text,
     former_key_text,
     key_text,
+    release_key_text,
     root_text,
     rule_text,
     some_of,
@@ -211,7 +212,7 @@ def _release_keys(old: Policy, new: Policy) -> Iterator[Difference]:
         if now is None:
             yield Difference("release key", f"removed: {key_text(key)}")
         elif was != now:
-            text = f"{key_text(key)} signs {all_of(now) if now else 'nothing'}"
+            text = release_key_text(key, now) + (f" (was: {all_of(was)})" if was else "")
             yield Difference("release key", text, weakens=was is None or not now <= was)
 
 

@@ -9,7 +9,7 @@ from quorumseal.governance.mistakes import mistake
 from quorumseal.governance.plan import Plan
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome
-from quorumseal.kernel.policy import Log, Policy, ReleaseKey, RevokedKey, Root, Witness
+from quorumseal.kernel.policy import Log, Policy, RevokedKey, Root, Witness
 from quorumseal.kernel.quorum import Need
 from quorumseal.kernel.signers import Key, Signer
 from quorumseal.proofs.strict_json.values import digest_of
@@ -22,14 +22,13 @@ ROOT_ROLE: Final = "root"
 
 
 class Keyring(Value):
-    """All keys of a policy."""
+    """All keys of a policy that its plan does not have."""
 
     signing: Mapping[str, tuple[Key, ...]]
     agents: Mapping[str, Key]
     origin: str
     log_key: Key
     revoked: tuple[RevokedKey, ...] = ()
-    release_keys: tuple[ReleaseKey, ...] = ()
 
     def keys_of(self, name: str) -> tuple[Key, ...]:
         """Return somebody's signing keys, and then that of their agent."""
@@ -52,7 +51,6 @@ def keyring_of(policy: Policy) -> Keyring:
         origin=policy.log.origin,
         log_key=policy.log.key,
         revoked=policy.revoked_keys,
-        release_keys=policy.release_keys,
     )
 
 
@@ -86,7 +84,7 @@ def draft(
         rules=plan.rules,
         log=_draft_log(plan, keyring, agents),
         revoked_keys=tuple(sorted(keyring.revoked, key=lambda each: each.id)),
-        release_keys=keyring.release_keys,
+        release_keys=plan.release_keys,
         notes=terms.to_json(),
     )
     return Proposal(root_payload=root_payload, policy_payload=write_payload(policy), inherited=past.inherited)

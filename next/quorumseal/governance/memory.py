@@ -3,7 +3,7 @@
 
 from collections.abc import Mapping
 from datetime import datetime
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from quorumseal.kernel.entries import Outcome, heads_of
 from quorumseal.kernel.signers import Key
@@ -15,7 +15,9 @@ from quorumseal.rules.terms import terms_of
 from quorumseal.value import Value
 
 Owners: TypeAlias = Mapping[str, tuple[str, Key]]
-"""Each key that a policy has ever listed for a signer or an agent, by its id."""
+"""Each key that a policy has ever listed for a signer or an agent, or as a release key; by its id."""
+RELEASE_KEY: Final = "the releases"
+"""The owner of a release key.  No signer can have this name."""
 
 
 class Memory(Value):
@@ -39,6 +41,7 @@ def owners_in(history: History) -> Owners:
         policy = logged.policy
         owners |= {key.id: (each.name, key) for each in policy.signers for key in each.keys}
         owners |= {each.key.id: (each.name, each.key) for each in terms_of(policy).agents}
+        owners |= {each.key.id: (RELEASE_KEY, each.key) for each in policy.release_keys}
     return owners
 
 

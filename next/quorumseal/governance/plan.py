@@ -5,7 +5,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from typing import Final
 
-from quorumseal.kernel.policy import Policy, Root, Rule
+from quorumseal.kernel.policy import Policy, ReleaseKey, Root, Rule
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.rules.terms import Terms, terms_of
 from quorumseal.value import Value, replace
@@ -31,6 +31,8 @@ class Plan(Value):
     """None: every person who has an agent."""
     witness_threshold: int = 1
     rules: tuple[Rule, ...]
+    release_keys: tuple[ReleaseKey, ...] = ()
+    """They belong to nobody who joins, so these alone are written out."""
     terms: Terms = Terms()
     """Without the agents' keys, and never ``at_once``."""
     expires: datetime | None = None
@@ -58,6 +60,7 @@ def plan_of(root: Root, policy: Policy) -> Plan:
         witnesses=None if witnesses == with_agents else witnesses,
         witness_threshold=policy.log.threshold,
         rules=policy.rules,
+        release_keys=policy.release_keys,
         terms=replace(terms, agents=(), at_once=False),
         expires=policy.expires,
     )

@@ -4,19 +4,23 @@
 import re
 import tomllib
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from datetime import UTC, date, datetime, time, timedelta
 from typing import Final, TypeVar
 
 from quorumseal.governance.defaults import TEMPORARY_TIME, suggest_root_threshold
 from quorumseal.governance.mistakes import mistake
 from quorumseal.governance.plan import EVERYONE, Plan
-from quorumseal.kernel.policy import MAX_TEMPORARY_TIME, MAX_WITNESS_THRESHOLD, Action, Rule
+from quorumseal.kernel.policy import MAX_TEMPORARY_TIME, MAX_WITNESS_THRESHOLD, Action, ReleaseKey, Rule
 from quorumseal.kernel.quorum import MAX_ROLES_PER_QUORUM, MAX_THRESHOLD, Need, count_seats
+from quorumseal.kernel.signers import Key
+from quorumseal.proofs.signatures.encodings import decode_base64
+from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.objects import text_format
 from quorumseal.proofs.strict_json.values import check_name, cut_to_milliseconds
-from quorumseal.refusal import FormatError
+from quorumseal.refusal import FormatError, InvalidKeyError
 from quorumseal.rules.calendar import Calendar, read_span
 from quorumseal.rules.terms import Terms
 from quorumseal.terminal.foreign_text import visible
@@ -58,6 +62,9 @@ def _read_whole(fields: Fields) -> Plan:
         witnesses=_names(witnesses, "members") if "members" in witnesses else None,
         witness_threshold=_threshold(witnesses, 1, MAX_WITNESS_THRESHOLD),
         rules=rules,
+        release_keys=tuple(map(_read_release_key, fields.objects("release_key")))
+        if "release_key" in fields
+        else (),
         terms=replace(_read_terms(fields), drill="drill" in fields and fields.flag("drill")),
         expires=_parse(fields, "expires", _read_expiry) if "expires" in fields else None,
     )
@@ -101,6 +108,20 @@ def _read_rule(fields: Fields) -> Rule:
     if (action.is_temporary or rule.requester_counts) and count_seats(needs) == 1:
         raise FormatError(f"{quorum.where} must have two seats, or one person could {action} alone")
     return rule
+
+
+def _read_release_key(fields: Fields) -> ReleaseKey:
+    listed = ReleaseKey(key=_parse(fields, "key", _read_ssh_line), products=_names(fields, "products"))
+    if not listed.products:
+        raise FormatError(f"{fields.path('products')} must name a product")
+    return listed
+
+
+def _read_ssh_line(line: str) -> Key:
+    with suppress(IndexError, ValueError, InvalidKeyError):
+        if (key := PublicKey.from_ssh(decode_base64(line.split()[1]))).is_plain:
+            return Key.of(key)
+    raise FormatError("write an Ed25519 or P-256 key as ssh-add -L shows it")
 
 
 def _read_lasts(fields: Fields, action: Action) -> timedelta | None:

@@ -38,6 +38,11 @@ def key_text(key: Key) -> str:
     return fingerprint(key) + (" (security key)" if key.application else "")
 
 
+def release_key_text(key: Key, products: Set[str]) -> str:
+    alike = "; to them, whoever can release one of these can release all" if len(products) > 1 else ""
+    return f"{key_text(key)} signs {all_of(products) if products else 'nothing'} for other tools{alike}"
+
+
 def former_key_text(key_id: str, owners: Owners) -> str:
     """A policy names a revoked key only by its id, which nobody has seen before."""
     if key_id not in owners:

@@ -34,6 +34,20 @@ def check_plan(plan: Plan, *, is_founding: bool) -> None:
         raise unworkable("No rule is for a release", 'Write a [[rule]] with action = "release".')
     for rule in plan.rules:
         _check_rule(rule, plan, plan.without_keys if is_founding else frozenset())
+    _check_release_keys(plan, is_founding=is_founding)
+
+
+def _check_release_keys(plan: Plan, *, is_founding: bool) -> None:
+    """Stock tools know no product.  So a key names each of its own, and no later product is among them."""
+    if is_founding and plan.release_keys:
+        raise mistake("A release key comes after the founding", "Leave [[release_key]] out for now.")
+    released = {product for rule in rules_for(Action.RELEASE, plan.rules) for product in rule.products}
+    named = Counter(product for each in plan.release_keys for product in sorted(each.products))
+    for product, count in named.items():
+        if product not in released:
+            raise mistake(f"A release key names {product}, but no rule is for a release of it")
+        if count > 1:
+            raise mistake(f"There are {count} release keys for {product}", "Leave it to one of them.")
 
 
 def _check_names(plan: Plan) -> None:

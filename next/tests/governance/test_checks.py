@@ -39,10 +39,6 @@ def log_change(office: GovernedOffice, origin: str = "acme/1") -> Proposal:
         ),
         ({"signing": {**KEYS.signing, "dan": (key("dan/phone"),)}}, "keys for dan that no join makes"),
         ({"signing": {**KEYS.signing, "dan": (Key(scheme="odd", public="x"),)}}, "cannot use"),
-        (
-            {"release_keys": (ReleaseKey(key=key("mallory"), products=names("widget")),)},
-            "cannot be shown whole",
-        ),
         ({"revoked": revoked_keys("alice/next")}, "cannot be shown whole"),
     ],
 )
@@ -50,6 +46,15 @@ def test_a_founder_refuses_keys_that_no_founder_enrolled(changes: dict[str, Any]
     assert FIRST.root is not None
     hostile = draft(plan_of(FIRST.root, FIRST.policy), replace(KEYS, **changes), Past(), at=START)
     assert says in refusal_of(lambda: check_founding(hostile, "acme", "alice", OWN, at=START))
+
+
+def test_a_founder_refuses_a_release_key_that_the_coordinator_brings() -> None:
+    assert FIRST.root is not None
+    listed = ReleaseKey(key=key("mallory"), products=names("widget"))
+    hostile = draft(
+        replace(plan_of(FIRST.root, FIRST.policy), release_keys=(listed,)), KEYS, Past(), at=START
+    )
+    assert "after the founding" in refusal_of(lambda: check_founding(hostile, "acme", "alice", OWN, at=START))
 
 
 def test_a_founder_signs_a_founding_of_their_organisation_that_has_not_ended() -> None:

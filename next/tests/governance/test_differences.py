@@ -156,4 +156,4 @@ def test_keys_are_listed_with_their_owners() -> None:
         key_text(key("bob/witness")),
     )
     assert described["machine"] == f"ci (managers) {key_text(key('ci'))} {key_text(key('ci/witness'))}"
-    assert described["release key"] == f"{key_text(key('seal'))} signs widget"
+    assert described["release key"] == f"{key_text(key('seal'))} signs widget for other tools"

@@ -145,6 +145,15 @@ class PublicKey(Value, kw_only=False):
         return _SSH_PREFIXES[self.scheme] + ssh_string(self.raw) + ssh_string(known_as.encode())
 
     @property
+    def ssh_type(self) -> bytes:
+        return SshReader(self.ssh_blob).string()
+
+    @property
+    def ssh_line(self) -> str:
+        """As ``ssh-add -L`` shows it, without a comment."""
+        return f"{self.ssh_type.decode()} {b64encode(self.ssh_blob).decode()}"
+
+    @property
     def is_plain(self) -> bool:
         """Whether most tools can check its signatures; those of authenticators need OpenSSH."""
         return self.scheme in PLAIN_SCHEMES

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""OpenPGP files by a key that knows only its own signatures, for gpg (RFC 4880, version 4)."""
+
+import hashlib
+from base64 import b64encode
+from datetime import datetime
+from typing import Final
+
+from quorumseal.proofs.signatures.encodings import write_pem
+from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey, Scheme
+from quorumseal_addons.release_key.openssh import ecdsa_numbers
+
+_KEY_TIME: Final = (1_767_225_600).to_bytes(4)
+"""The first of January 2026, for all keys: a fingerprint covers it, and must follow from the key alone."""
+_PUBLIC_KEY, _USER_ID, _SIGNATURE = 6, 13, 2
+_OF_BYTES, _OF_USER_ID = 0x00, 0x13
+_SHA256: Final = 8
+_CERTIFIES_AND_SIGNS: Final = b"\x03"
+_ALGORITHMS: Final = {
+    Scheme.ED25519: (22, bytes.fromhex("092b06010401da470f01"), b"\x40"),
+    Scheme.ECDSA_P256: (19, bytes.fromhex("082a8648ce3d030107"), b""),
+}
+"""Number and curve of each algorithm, and what stands before its point."""
+
+
+def openpgp_certificate(key: PrivateKey, name: str) -> bytes:
+    """Return the public key as ``gpg --import`` reads it, under a name that the key itself signs."""
+    public, user = _public_key(key.public), name.encode()
+    signed = b"\x99" + len(public).to_bytes(2) + public + b"\xb4" + len(user).to_bytes(4) + user
+    made = _sign(signed, key, _OF_USER_ID, _KEY_TIME, _subpacket(27, _CERTIFIES_AND_SIGNS))
+    return _armour("PUBLIC KEY BLOCK", _packet(_PUBLIC_KEY, public) + _packet(_USER_ID, user) + made)
+
+
+def openpgp_signature(message: bytes, key: PrivateKey, at: datetime) -> bytes:
+    """Return a signature file for ``gpg --verify``."""
+    return _armour("SIGNATURE", _sign(message, key, _OF_BYTES, _seconds(at)))
+
+
+def openpgp_fingerprint(key: PublicKey) -> str:
+    return _fingerprint(key).hex().upper()
+
+
+def _sign(message: bytes, key: PrivateKey, kind: int, at: bytes, more: bytes = b"") -> bytes:
+    """Return a signature packet (section 5.2.3)."""
+    fingerprint = _fingerprint(key.public)
+    about = _subpacket(2, at) + _subpacket(16, fingerprint[-8:]) + _subpacket(33, b"\4" + fingerprint) + more
+    algorithm = _ALGORITHMS[key.public.scheme][0]
+    head = bytes([4, kind, algorithm, _SHA256]) + len(about).to_bytes(2) + about
+    signed = message + head + b"\4\xff" + len(head).to_bytes(4)
+    digest = hashlib.sha256(signed).digest()
+    if key.public.scheme is Scheme.ED25519:  # it signs the digest; ECDSA makes the same digest itself
+        made = key.sign(digest)
+        numbers = made[:32], made[32:]
+    else:
+        numbers = ecdsa_numbers(key.sign(signed))
+    return _packet(_SIGNATURE, head + b"\0\0" + digest[:2] + b"".join(map(_number, numbers)))
+
+
+def _public_key(key: PublicKey) -> bytes:
+    algorithm, curve, prefix = _ALGORITHMS[key.scheme]
+    return b"\4" + _KEY_TIME + bytes([algorithm]) + curve + _number(prefix + key.raw)
+
+
+def _fingerprint(key: PublicKey) -> bytes:
+    public = _public_key(key)
+    return hashlib.sha1(b"\x99" + len(public).to_bytes(2) + public, usedforsecurity=False).digest()
+
+
+def _seconds(at: datetime) -> bytes:
+    return int(at.timestamp()).to_bytes(4)
+
+
+def _number(digits: bytes) -> bytes:
+    number = int.from_bytes(digits)
+    return number.bit_length().to_bytes(2) + number.to_bytes((number.bit_length() + 7) // 8)
+
+
+def _subpacket(kind: int, content: bytes) -> bytes:
+    return bytes([len(content) + 1, kind]) + content
+
+
+def _packet(tag: int, content: bytes) -> bytes:
+    return bytes([0x81 | tag << 2]) + len(content).to_bytes(2) + content
+
+
+def _armour(label: str, packets: bytes) -> bytes:
+    """Return packets as text; gpg wants the checksum, which newer programs ignore (section 6.1)."""
+    begin, *lines, end, _ = write_pem(f"PGP {label}", packets).split(b"\n")
+    check = b"=" + b64encode(_crc24(packets).to_bytes(3))
+    return b"\n".join([begin, b"", *lines, check, end, b""])
+
+
+def _crc24(data: bytes) -> int:
+    rest = 0xB704CE
+    for byte in data:
+        rest ^= byte << 16
+        for _ in range(8):
+            rest = rest << 1 ^ (0x1864CFB if rest & 0x800000 else 0)
+    return rest

@@ -1,0 +1,33 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Files for ``ssh-keygen -Y verify`` (OpenSSH, PROTOCOL.sshsig)."""
+
+from textwrap import wrap
+from typing import Final
+
+from quorumseal.proofs.signatures.authenticators import signed_by_openssh
+from quorumseal.proofs.signatures.encodings import encode_base64, ssh_string
+from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey, Scheme
+
+NAMESPACE: Final = "file"
+_MAGIC, _VERSION, _LINE_CHARS = b"SSHSIG", (1).to_bytes(4), 70
+
+
+def ssh_signature(message: bytes, key: PrivateKey) -> bytes:
+    made = key.sign(signed_by_openssh(message, NAMESPACE))
+    if key.public.scheme is Scheme.ECDSA_P256:
+        made = b"".join(map(ssh_string, ecdsa_numbers(made)))
+    signature = ssh_string(key.public.ssh_type) + ssh_string(made)
+    parts = key.public.ssh_blob, NAMESPACE.encode(), b"", b"sha512", signature
+    lines = wrap(encode_base64(_MAGIC + _VERSION + b"".join(map(ssh_string, parts))), _LINE_CHARS)
+    return "\n".join(["-----BEGIN SSH SIGNATURE-----", *lines, "-----END SSH SIGNATURE-----", ""]).encode()
+
+
+def allowed_signer(key: PublicKey, name: str) -> bytes:
+    """Return the file that says whose signatures are accepted."""
+    return f'{name} namespaces="{NAMESPACE}" {key.ssh_line}\n'.encode()
+
+
+def ecdsa_numbers(signature: bytes) -> tuple[bytes, bytes]:
+    """Return r and s of a verified P-256 signature.  In its DER, each length is one byte."""
+    end_of_r = 4 + signature[3]
+    return signature[4:end_of_r], signature[end_of_r + 2 :]

@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: Apache-2.0
+"""When a release key may sign.  Its signatures never lapse, so it asks for more than ``verify`` does."""
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.ceremony import Ceremony
+from quorumseal.kernel.policy import Action, Policy
+from quorumseal.kernel.signers import Key, load_key
+from quorumseal.kernel.tally import count
+from quorumseal.proofs.signatures.keys import PublicKey
+
+
+def find_release_key(policy: Policy, product: str) -> PublicKey | None:
+    keys = (load_key(each.key) for each in policy.release_keys if product in each.products)
+    return next((key for key in keys if key is not None and key.is_plain), None)
+
+
+def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
+    """Refuse a release that the newest policy does not give to this key, or would not approve.
+
+    The caller has proved that it stands.  But the coordinator dates the log, so only today's people count.
+    """
+    request = ceremony.request
+    release = f"{request.product} {request.version}"
+    if not any(each.key == Key.of(key) and request.product in each.products for each in newest.release_keys):
+        reason = f"The policy does not let the key {key.fingerprint} sign {request.product}"
+        raise ExplainedError(
+            "release_key.product", reason, "See which key does:", command="quorumseal policy show"
+        )
+    if request.action is not Action.RELEASE:
+        reason = f"{release} has no full approval, and a release key's signature never lapses"
+        raise ExplainedError("release_key.provisional", reason, "Have it ratified first.")
+    if not count(ceremony, newest).is_approved:
+        reason = f"Those who approved {release} are no quorum under today's policy"
+        raise ExplainedError("release_key.outdated", reason, "Release its files again as a new version.")
