@@ -37,6 +37,8 @@ def enrol(
         check_usable(voucher, roll, at=at)
     require((enrolment.name, enrolment.voucher) == (voucher.name, voucher.key), "enrolment.voucher")
     require((enrolment.key is None) == voucher.is_for_auditor, "enrolment.keys")
+    page = enrolment.key.application if enrolment.key and enrolment.key.is_passkey else None
+    require(page == voucher.page, "enrolment.keys")
     _check_free(enrolment, roll)
     put(transaction, voucher.key.id, replace(voucher, envelope=envelope, had=roll.listed.get(voucher.name)))
 
@@ -91,7 +93,7 @@ def _owners_of_keys(roll: Roll, *, but: str | None) -> dict[str, tuple[str, str]
     owners = {name: ("", "invites") for name, each in roll.papers.vouchers.items() if each.is_invitation}
     for each in roll.enrolments:
         if each.voucher.id != but:
-            owners[each.agent_key.id] = (each.name, "calls")
+            owners |= {} if each.agent_key is None else {each.agent_key.id: (each.name, "calls")}
             owners |= {} if each.key is None else {each.key.id: (each.name, "signs")}
     if (state := roll.state) is not None:
         owners |= {key.id: ("", "serves") for key in state.policy.keys}

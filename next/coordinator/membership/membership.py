@@ -85,10 +85,7 @@ class Membership:
                 self._reading = _Reading(papers=load_papers(transaction), stored=stored, announced=announced)
 
     def enrol(self, envelope: Envelope, batch: Batch) -> None:
-        enrolment = open_enrolment(envelope)
-        require(enrolment.organisation == self.organisation, "enrolment.voucher")
-        enrol(batch.transaction, _roll_of(batch), envelope, enrolment, at=batch.step.at)
-        tend(batch)
+        take_enrolment(envelope, self.organisation, batch)
 
     def take_proposal(self, sent: Proposal, caller: Caller, batch: Batch) -> None:
         keys, at = self._writer.keys, batch.step.at
@@ -132,6 +129,13 @@ class Membership:
 
 def _roll_of(batch: Batch) -> Roll:
     return Roll(load_papers(batch.transaction), batch.step.state)
+
+
+def take_enrolment(envelope: Envelope, organisation: str, batch: Batch) -> None:
+    enrolment = open_enrolment(envelope)
+    require(enrolment.organisation == organisation, "enrolment.voucher")
+    enrol(batch.transaction, _roll_of(batch), envelope, enrolment, at=batch.step.at)
+    tend(batch)
 
 
 def tend(batch: Batch) -> None:

@@ -37,6 +37,7 @@ def invite(
     address: str,
     fingerprint: bytes,
     auditor: bool = False,
+    page: str | None = None,
     at: datetime,
 ) -> Invitation:
     """Withdraw this name's invitations, and return a new one.  Its code is stored nowhere."""
@@ -49,7 +50,7 @@ def invite(
     )
     withdraw(transaction, name)
     key, expires = Key.of(invitation.key.public), cut_to_milliseconds(at) + INVITATION_LIFETIME
-    put(transaction, key.id, Voucher(name=name, key=key, expires=expires, is_for_auditor=auditor))
+    put(transaction, key.id, Voucher(name=name, key=key, expires=expires, is_for_auditor=auditor, page=page))
     return invitation
 
 

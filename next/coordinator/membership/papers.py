@@ -47,6 +47,8 @@ class Voucher(Paper):
     expires: datetime | None = None
     """Only an invitation does."""
     is_for_auditor: bool = False
+    page: str | None = None
+    """It enrols a passkey of the page with this origin, and nothing else."""
     sponsor: Name | None = None
     """The colleague whose block has brought this invitation."""
     sponsor_key: Digest | None = None

@@ -81,11 +81,11 @@ class Roll:
     def _door_keys(self) -> Iterator[tuple[str, Key, str, bool]]:
         # An invitation that is over still gets in, to be told why it enrols nobody.
         for each in self.papers.vouchers.values():
-            if each.is_invitation:
+            if each.is_invitation and each.page is None:  # a changed page could keep its code
                 yield each.name, each.key, f"invitation of {each.name} by {each.sponsor}", True
         # What a signer's own key vouches for waits for the root: a thief would keep a door open by it.
         for each in self.standing.values():
-            if each.is_invitation and each.enrolment is not None:
+            if each.is_invitation and each.enrolment is not None and each.enrolment.agent_key is not None:
                 yield each.name, each.enrolment.agent_key, f"{each.name} by {each.sponsor}", False
         for agent in () if self.state is None else self.state.terms.agents:
             yield agent.name, agent.key, agent.key.id, False
@@ -111,4 +111,4 @@ class Roll:
 
 def keys_of(enrolment: Enrolment | None) -> tuple[Key, ...]:
     """Return the keys that an enrolment brings."""
-    return () if enrolment is None else tuple(filter(None, (enrolment.key, enrolment.agent_key)))
+    return () if enrolment is None else enrolment.keys

@@ -19,7 +19,12 @@ SECRET_WARNING: Final = f"It is secret, and works once within {INVITATION_LIFETI
 
 
 def invite_all(
-    transaction: Transaction, settings: CoordinatorSettings, names: Iterable[str], *, auditor: bool = False
+    transaction: Transaction,
+    settings: CoordinatorSettings,
+    names: Iterable[str],
+    *,
+    auditor: bool = False,
+    page: str | None = None,
 ) -> dict[str, Invitation]:
     fingerprint = _fingerprint(settings)
     return {
@@ -30,6 +35,7 @@ def invite_all(
             address=settings.address,
             fingerprint=fingerprint,
             auditor=auditor,
+            page=page,
             at=datetime.now(UTC),
         )
         for name in names

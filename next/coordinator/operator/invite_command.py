@@ -4,6 +4,7 @@
 import sys
 from argparse import ArgumentParser, Namespace
 from contextlib import closing
+from importlib import import_module
 from typing import Final
 
 from coordinator.membership.operations import withdraw
@@ -20,6 +21,7 @@ from coordinator.server.settings import (
 from coordinator.storage.storage import Storage
 from quorumseal.cli.options import read_name
 from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.cli.table import PASSKEY_INVITERS
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
@@ -35,6 +37,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("name", metavar="NAME", type=read_name, help="as the policy will name them")
     how = parser.add_mutually_exclusive_group()
     how.add_argument("--auditor", action="store_true", help="they only read, and need no signing key")
+    how.add_argument("--phone", action="store_true", help="they approve with a passkey, and install nothing")
     how.add_argument("--withdraw", action="store_true", help="end their invitation, and what it has let in")
     add_folder_option(parser)
 
@@ -45,6 +48,8 @@ def run(arguments: Namespace) -> int:
         with closing(Storage(settings.database, settings.organisation)) as storage:
             if arguments.withdraw:
                 _withdraw(storage, arguments.name, as_json=arguments.json)
+            elif arguments.phone:
+                _invite_passkey(settings, storage, arguments.name, as_json=arguments.json)
             else:
                 _invite(settings, storage, arguments.name, auditor=arguments.auditor, as_json=arguments.json)
     return Exit.DONE
@@ -65,6 +70,19 @@ def _invite(
     screen.say(Mark.FACT, f"{name} is invited to {settings.organisation}{', to read its log' * auditor}.")
     screen.line(f"Send them this line. {SECRET_WARNING}")
     draw_invitations(screen, invitations.values())
+
+
+def _invite_passkey(settings: CoordinatorSettings, storage: Storage, name: str, *, as_json: bool) -> None:
+    if not PASSKEY_INVITERS:
+        raise ExplainedError("usage.arguments", "No add-on for phones is installed", "Leave out --phone.")
+    if check_database(settings, storage) is None:
+        reason = f"{settings.organisation} is not founded yet, and founders need keys of their own"
+        raise ExplainedError("usage.arguments", reason, "Invite phones after the founding.")
+    inviter = import_module(PASSKEY_INVITERS[0])
+    page = inviter.read_page(settings.folder.settings_file)
+    with storage.writing() as transaction:
+        invitations = invite_all(transaction, settings, [name], page=page)
+    inviter.show_invitation(invitations[name], page, as_json=as_json)
 
 
 def _not_before_founding(settings: CoordinatorSettings, name: str, *, auditor: bool) -> ExplainedError:

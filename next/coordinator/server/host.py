@@ -11,6 +11,10 @@ from typing import Final
 
 from coordinator.grpc_api.statements import take_statement
 from coordinator.log.head import Head, load_head
+from coordinator.membership.enrolments import check_usable
+from coordinator.membership.membership import take_enrolment
+from coordinator.membership.papers import load_papers
+from coordinator.membership.roll import Roll
 from coordinator.process.limits import Limits
 from coordinator.publication.publisher import Publisher
 from coordinator.writer.writer import Writer
@@ -63,6 +67,17 @@ class CoordinatorHost:
         self._writer.run(
             partial(take_statement, envelope, by_digest, Limits().attached_bytes_per_day)
         ).result()
+
+    def check_invitation(self, key_id: str) -> None:
+        with self._writer.storage.reading() as transaction:
+            papers, head = load_papers(transaction), self._writer.head
+        invitation = papers.vouchers.get(key_id)
+        if invitation is None or invitation.page is None:
+            raise Refusal("enrolment.voucher")
+        check_usable(invitation, Roll(papers, None if head is None else head.state), at=self.now())
+
+    def enrol(self, envelope: Envelope) -> None:
+        self._writer.run(partial(take_enrolment, envelope, self._writer.storage.organisation)).result()
 
     def entries(self, start: int, *, wait_seconds: float) -> Sequence[Logged]:
         with self._grown:

@@ -93,5 +93,6 @@ GROUPS: Final = {
 INSPECTORS: Final[tuple[str, ...]] = ()
 AGENT_SERVICES: Final[tuple[str, ...]] = ()
 COORDINATOR_SERVICES: Final[tuple[str, ...]] = ("quorumseal_addons.pages.service",)
+PASSKEY_INVITERS: Final[tuple[str, ...]] = ()
 FOLDERS_BESIDE: Final = ("approvals", "signatures", "timestamps")
 """What add-ons may publish beside a bundle, as ``PRODUCT@VERSION.FOLDER``."""

@@ -14,7 +14,7 @@ from quorumseal.governance.drafts import Keyring, Past, draft, keyring_of
 from quorumseal.governance.memory import Memory
 from quorumseal.governance.mistakes import PolicyError, mistake
 from quorumseal.governance.plan import EVERYONE, Plan
-from quorumseal.governance.words import all_of, fingerprint
+from quorumseal.governance.words import all_of, fingerprint, key_text
 from quorumseal.governance.workability import check_plan
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.signers import MAX_KEYS_PER_SIGNER, Key
@@ -64,7 +64,8 @@ def draft_change(
             signing[name] = _with_enrolled(
                 signing.get(name, ()), enrolment, has_lost=_has_lost(name, old, doomed)
             )
-            agents[name] = enrolment.agent_key
+            if enrolment.agent_key is not None:
+                agents[name] = enrolment.agent_key
             without_keys.discard(name)
     has_ended = plan.expires == state.policy.expires and plan.expires <= at and bool(doomed)
     plan = replace(plan, without_keys=frozenset(without_keys), expires=None if has_ended else plan.expires)
@@ -139,28 +140,36 @@ def _choose(
     own = {key.id for key in old.keys_of(name)} - doomed
     former = {key_id for key_id, (owner, _) in memory.owners.items() if owner == name}
     is_named = name in wishes.add or name not in old.signing
-    lacks_keys = _has_lost(name, old, doomed) or (
-        bool(former) and not (old.signing.get(name) and name in old.agents)
+    had_agent = any(not memory.owners[key_id][1].is_passkey for key_id in former)
+    lacks_keys = (
+        _has_lost(name, old, doomed)
+        or (bool(former) and not old.signing.get(name))
+        or (had_agent and name not in old.agents)
     )
     barred = {
         *doomed,
         *(each.id for each in old.revoked),
         *(memory.owners.keys() - (former if is_named else own)),
     }
-    found: dict[tuple[Key, Key], Enrolment] = {}
+    found: dict[tuple[Key, ...], Enrolment] = {}
     for each in enrolments:
         if each.name != name or each.key is None:
             continue
-        brought = {each.key.id, each.agent_key.id}
+        brought = {key.id for key in each.keys}
         is_vouched = each.voucher in old.signing.get(name, ()) and each.voucher.id in own
         is_invited = each.voucher.id not in memory.owners and (is_named or lacks_keys)
         if (is_vouched or is_invited) and not brought & barred and not brought <= own:
-            found[each.key, each.agent_key] = each
+            found[each.keys] = each
     picked = [each for keys, each in found.items() if wishes.chosen & set(map(fingerprint, keys))] or [
         *found.values()
     ]
     if len(picked) > 1 and (is_named or lacks_keys):
-        listed = all_of({f"{fingerprint(key)} (agent {fingerprint(agent)})" for key, agent in found})
+        listed = all_of(
+            {
+                key_text(key) + "".join(f" (agent {fingerprint(each)})" for each in rest)
+                for key, *rest in found
+            }
+        )
         next_step = f"Ask {name} what their join showed, and add --key with a fingerprint that only it has."
         raise PolicyError("enrolment.several", f"Several have enrolled as {name}: {listed}", next_step)
     return picked[0] if len(picked) == 1 else None
@@ -168,7 +177,7 @@ def _choose(
 
 def _check_compared(enrolment: Enrolment, kept: tuple[Key, ...], wishes: Wishes) -> None:
     """All keys of an enrolment have signed it, so one that is known to be the owner's vouches for all."""
-    keys = [key for key in (enrolment.key, enrolment.agent_key) if key]
+    keys = enrolment.keys
     is_known = enrolment.voucher in kept or enrolment.key in kept or wishes.chosen & {*map(fingerprint, keys)}
     if wishes.is_unattended and not is_known:
         reason = f"Only the coordinator says that the keys enrolled as {enrolment.name} are theirs"
@@ -179,7 +188,9 @@ def _check_compared(enrolment: Enrolment, kept: tuple[Key, ...], wishes: Wishes)
 def _with_enrolled(kept: tuple[Key, ...], enrolment: Enrolment, *, has_lost: bool) -> tuple[Key, ...]:
     """Return somebody's keys, that of every day first.  Spare keys outlast a rotation and a loss."""
     new = () if enrolment.key is None else (enrolment.key,)
-    if enrolment.voucher in kept and enrolment.is_spare:
+    if enrolment.agent_key is None:  # a passkey takes the place of a passkey alone
+        keys = (*(key for key in kept if not key.is_passkey), *new)
+    elif enrolment.voucher in kept and enrolment.is_spare:
         keys = (*kept, *new)
     elif enrolment.voucher in kept or enrolment.key in kept or has_lost:
         keys = (*new, *(key for key in kept if key != enrolment.voucher))

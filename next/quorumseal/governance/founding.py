@@ -48,7 +48,7 @@ def draft_founding(
     """Draft the first root and policy.  Of two enrolments under one name, the later one counts."""
     keyring = Keyring(
         signing={each.name: (each.key,) for each in enrolments if each.key is not None},
-        agents={each.name: each.agent_key for each in enrolments if each.key is not None},
+        agents={each.name: each.agent_key for each in enrolments if each.key and each.agent_key},
         origin=origin,
         log_key=log_key,
     )

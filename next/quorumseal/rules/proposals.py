@@ -35,7 +35,7 @@ MAX_SEATS: Final = 500
 
 
 class Enrolment(Predicate):
-    """Who joins with which keys.  All three sign it, so nobody joins with another's key, or swaps one."""
+    """Who joins with which keys.  All of them sign it, so nobody joins with another's key, or swaps one."""
 
     TYPE = "https://quorumseal.dev/enrolment/v1"
 
@@ -43,25 +43,30 @@ class Enrolment(Predicate):
     name: Name
     key: Key | None = None
     """Signs statements; an auditor has none."""
-    agent_key: Key
+    agent_key: Key | None = None
+    """A passkey comes without one: a page could keep it."""
     voucher: Key
     """The key of an invitation, or a key that the policy lists for this signer."""
     is_spare: bool = False
     """Its key stands beside the listed one that vouches for it, and does not replace that."""
+
+    @property
+    def keys(self) -> tuple[Key, ...]:
+        """Those that it brings."""
+        return tuple(filter(None, (self.key, self.agent_key)))
 
 
 def open_enrolment(envelope: Envelope) -> Enrolment:
     """Return an enrolment that all its keys have signed.  The caller checks its voucher."""
     require(len(envelope.payload) <= MAX_STATEMENT_BYTES, "statement.too_large", limit=MAX_STATEMENT_BYTES)
     enrolment = read_payload(envelope.payload, Enrolment)
-    keys = {key for key in (enrolment.key, enrolment.agent_key, enrolment.voucher) if key}
+    keys = {*enrolment.keys, enrolment.voucher}
     is_signed = len(envelope.signatures) == len(keys) and all(key.has_signed(envelope) for key in keys)
-    require(is_signed and not any(key.is_passkey for key in keys), "enrolment.signature")
-    # An agent's key lies on disk, and cosigns.
-    require(
-        enrolment.key != enrolment.agent_key and load_note_key(enrolment.agent_key) is not None,
-        "enrolment.agent_key",
-    )
+    passkeys = {key for key in keys if key.is_passkey}
+    allowed = {enrolment.key} if enrolment.agent_key is None else set()
+    require(is_signed and passkeys == allowed and not enrolment.voucher.is_passkey, "enrolment.signature")
+    if (agent_key := enrolment.agent_key) is not None:  # it lies on disk, and cosigns
+        require(enrolment.key != agent_key and load_note_key(agent_key) is not None, "enrolment.agent_key")
     return enrolment
 
 

@@ -5,9 +5,15 @@ from collections.abc import Mapping, Set
 
 from quorumseal.kernel.ceremony import Ceremony, SignedDecision
 from quorumseal.kernel.policy import Action
+from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import Key, Signer
 from quorumseal.kernel.statements import Approval
-from quorumseal.kernel.tally import Tally, count
+from quorumseal.kernel.tally import (
+    MAX_SEATS_FOR_ONE_BESIDE_PASSKEYS,
+    MIN_PERSONS_BESIDE_PASSKEYS,
+    Tally,
+    count,
+)
 from quorumseal.rules.cases import Case
 from quorumseal.rules.state import LogState
 from quorumseal.value import replace
@@ -34,6 +40,33 @@ def whose_turn(case: Case, state: LogState) -> Mapping[str, tuple[str, ...]]:
     short = {each.role for each in seats if each.awaited and len(each.signers) < each.threshold}
     first = next((index for index, role in enumerate(turns) if role in short), len(turns))
     return awaited | {role: () for role in turns[first + 1 :] if role in awaited and role != turns[first]}
+
+
+def who_is_asked(case: Case, state: LogState) -> frozenset[str]:
+    """Return whom to call upon now.  Who has only a passkey waits until agents have looked (C6).
+
+    Unless it is no agent's turn: roles that put a phone first would wait for ever.
+    """
+    policy, rule = case.ceremony.policy, case.ceremony.rule
+    invited = frozenset(name for names in whose_turn(case, state).values() for name in names)
+    with_agents = invited & {
+        each.name for each in policy.signers for key in each.keys if _is_own_key(key, state.blocked)
+    }
+    looked = policy.persons & {
+        each.decision.signer
+        for each in case.ceremony.decisions
+        if isinstance(each.decision, Approval) and _is_own_key(each.key, state.blocked)
+    }
+    is_small = rule is not None and count_seats(rule.quorum) <= MAX_SEATS_FOR_ONE_BESIDE_PASSKEYS
+    have_looked = len(looked) >= (1 if is_small else MIN_PERSONS_BESIDE_PASSKEYS)
+    return invited if have_looked or not with_agents else with_agents
+
+
+def find_passkey_link(name: str, case: Case, state: LogState) -> str | None:
+    """Return where somebody with a passkey decides.  Whoever has this link can read the findings."""
+    keys = (key for each in case.ceremony.policy.signers if each.name == name for key in each.keys)
+    page = next((key.application for key in keys if key.is_passkey and key.id not in state.blocked), None)
+    return page and f"{page}/#{case.request.digest.removeprefix('sha256:')}/{name}"
 
 
 def who_could_veto(ceremony: Ceremony, blocked: Set[str]) -> tuple[str, ...]:
@@ -72,6 +105,10 @@ def count_at_best(ceremony: Ceremony, blocked: Set[str]) -> Tally:
 def _approving_keys(signer: Signer, ceremony: Ceremony, blocked: Set[str]) -> list[Key]:
     takes_passkeys = ceremony.request.action is not Action.BREAK_GLASS  # C6
     return [key for key in signer.keys if key.id not in blocked and (takes_passkeys or not key.is_passkey)]
+
+
+def _is_own_key(key: Key, blocked: Set[str]) -> bool:
+    return not key.is_passkey and key.id not in blocked
 
 
 def _without(ceremony: Ceremony, blocked: Set[str]) -> Ceremony:
