@@ -10,6 +10,7 @@ from prometheus_client.registry import Collector
 
 from coordinator.process.metrics import COUNTED
 from coordinator.server.monitor import Health
+from quorumseal.kernel.policy import Action
 from quorumseal.rules.state import LogState
 from quorumseal.value import Value
 
@@ -56,4 +57,6 @@ def _gauges(now: Readings) -> Iterator[tuple[str, str, float]]:
     yield "policy_expiry_timestamp_seconds", "when releases stop", state.policy.expires.timestamp()
     yield "log_entries", "of all logs of the organisation; there are never fewer", state.size
     yield "open_requests", "that are not yet decided", len(state.open)
+    actions = [each.request.action for each in state.open.values()]
+    yield "open_break_glass", "that can still be vetoed", actions.count(Action.BREAK_GLASS)
     yield "blocked_keys", "that the policy still lists", len(state.blocked)

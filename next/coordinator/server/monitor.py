@@ -59,6 +59,9 @@ class Monitor:
                     is_ill = any(each.code != ADD_ON_FAILED for each in now.faults)
                     status = HTTPStatus.SERVICE_UNAVAILABLE if is_ill else HTTPStatus.OK
                     self.answer(status, "application/json", _write_health(now, settings))
+                elif self.path == "/ready":  # for a load balancer, which must send nobody to a standby
+                    status = HTTPStatus.OK if health().is_serving else HTTPStatus.SERVICE_UNAVAILABLE
+                    self.answer(status, "text/plain", b"")
                 elif self.path == "/metrics" and settings.metrics is not None:
                     self.answer(HTTPStatus.OK, "text/plain; version=0.0.4; charset=utf-8", metrics())
                 else:

@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The files in ``deploy/``: their own programs accept them, and they name what this product has."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+from contextlib import closing
+from http.client import HTTPConnection
+from pathlib import Path
+
+import pytest
+import yaml
+
+from quorumseal.cli.table import COMMANDS
+from tests.stage.desk import eventually
+from tests.stage.team import OPERATOR, Team, free_address
+
+ROOT = Path(__file__).resolve().parents[2]
+DEPLOY = ROOT / "deploy"
+CONTAINERFILE = (DEPLOY / "container" / "Containerfile").read_text()
+POD = next(yaml.safe_load_all((DEPLOY / "kubernetes" / "coordinator.yaml").read_text()))["spec"]["template"][
+    "spec"
+]
+
+
+def judge(program: str, *words: str | Path) -> str:
+    if shutil.which(program) is None:
+        pytest.skip(f"a deployment, for want of {program}")
+    done = subprocess.run([program, *words], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stderr
+
+
+@pytest.mark.slow
+def test_systemd_finds_nothing_wrong(tmp_path: Path) -> None:
+    units = [each for each in (DEPLOY / "systemd").iterdir() if each.suffix in (".service", ".timer")]
+    for unit in units:  # it looks whether the program is there
+        (tmp_path / unit.name).write_text(
+            unit.read_text().replace("/opt/quorumseal/bin/quorumseal", "/bin/true")
+        )
+    assert judge("systemd-analyze", "verify", "--man=no", *(tmp_path / each.name for each in units)) == ""
+
+
+@pytest.mark.slow
+def test_compose_and_prometheus_take_their_files() -> None:
+    assert judge("docker-compose", "--file", DEPLOY / "container" / "compose.yaml", "config", "--quiet") == ""
+    judge("promtool", "check", "rules", DEPLOY / "monitoring" / "prometheus.rules.yml")
+
+
+def test_units_and_alerts_name_commands_that_exist() -> None:
+    files = [*(DEPLOY / "systemd").glob("*.service"), DEPLOY / "monitoring" / "prometheus.rules.yml"]
+    named = {
+        line for file in files for line in re.findall(r"(?:bin/|`)quorumseal ([a-z -]+)", file.read_text())
+    }
+    assert len(named) > 5
+    assert [line for line in named if not line.startswith(tuple(COMMANDS))] == []
+
+
+def test_alerts_and_dashboard_read_metrics_that_the_manual_names() -> None:
+    """``test_manuals`` holds the manual to the program."""
+    json.loads((DEPLOY / "monitoring" / "grafana.json").read_text())
+    text = "".join(each.read_text() for each in (DEPLOY / "monitoring").iterdir())
+    read = {re.sub("_(count|bucket)$", "", each) for each in re.findall(r"quorumseal_\w+", text)}
+    assert read
+    assert read <= set(re.findall(r"quorumseal_\w+", (ROOT / "docs" / "manuals" / "operator.md").read_text()))
+
+
+def test_the_container_has_all_packages_by_their_hashes_and_is_not_root() -> None:
+    copied = {name for line in re.findall(r"(?m)^COPY ([^-].*) \S+$", CONTAINERFILE) for name in line.split()}
+    allowed = re.findall(r"(?m)^!(.*)", (ROOT / ".containerignore").read_text())
+    assert {"quorumseal", "coordinator", "signer_agent", "quorumseal_addons"} <= copied
+    assert all((ROOT / each).exists() and each.partition("/")[0] in allowed for each in copied)
+    assert "--require-hashes" in CONTAINERFILE
+    assert f"\nUSER {POD['securityContext']['runAsUser']}:" in CONTAINERFILE
+
+
+def status_of(address: str, path: str) -> int:
+    with closing(HTTPConnection(address, timeout=30)) as connection:
+        connection.request("GET", path)
+        return connection.getresponse().status
+
+
+@pytest.mark.slow
+def test_two_pods_start_from_the_secret_and_only_the_one_that_writes_is_ready(
+    team: Team, postgresql_url: str
+) -> None:
+    plan = "acme --product widget --signer alice=engineering --signer bob=security"
+    team.run(OPERATOR, f"coordinator init {plan} --address {team.address} --database {postgresql_url}")
+    secret = team.machine(OPERATOR) / "quorumseal-coordinator"
+    shutil.rmtree(secret / "published", ignore_errors=True)
+    for file in secret.iterdir():
+        file.chmod(0o440)
+    probes = {"first": free_address(), "second": free_address()}
+    for pod, probe in probes.items():
+        folder = team.machine(pod) / "quorumseal-coordinator"
+        command = [
+            each.replace("/etc/quorumseal", str(secret)) for each in POD["initContainers"][0]["command"]
+        ]
+        subprocess.run(command, env={**os.environ, "QUORUMSEAL_FOLDER": str(folder)}, check=True)
+        settings = folder / "coordinator.toml"
+        settings.chmod(0o600)
+        listening = re.sub(r"(?m)^listen = .*", f'listen = "{free_address()}"', settings.read_text())
+        settings.write_text(f'{listening}metrics = "{probe}"\n')
+        team.serve(pod)
+    path = POD["containers"][0]["readinessProbe"]["httpGet"]["path"]
+    assert [status_of(each, path) for each in probes.values()] == [200, 503]
+    team.stop("first")
+    eventually(lambda: status_of(probes["second"], path) == 200)
