@@ -11,6 +11,8 @@ from pathlib import Path
 
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.history import History
 from quorumseal.rules.state import LogState
@@ -43,6 +45,28 @@ class HostingAgent:
     @property
     def pinned(self) -> str:
         return self._agent.trust.root
+
+    @property
+    def name(self) -> str:
+        return self._agent.settings.name
+
+    @property
+    def folder(self) -> Path:
+        return self._agent.home.folder
+
+    @property
+    def agent_key(self) -> PrivateKey:
+        return self._agent.open_agent_key()
+
+    def call(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
+        """After a failure the agent is opened anew: ``join`` may have written another address."""
+        agent = self._agent
+        try:
+            return agent.link.call_add_on(add_on, message, wait_seconds=wait_seconds)
+        except Refusal:
+            if agent.home.read_settings() != agent.settings:
+                self._agents.pop(threading.current_thread()).close()
+            raise
 
     @contextmanager
     def log(self, *, wait_seconds: float = 0) -> Iterator[tuple[LogState, History]]:

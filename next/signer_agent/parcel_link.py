@@ -76,6 +76,9 @@ class ParcelLink:
     def enroll(self, enrolment: Envelope) -> None:
         self._add(SignedItem(envelope=enrolment, is_enrolment=True))
 
+    def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:  # noqa: ARG002
+        raise _needs_network("This command")
+
     def close(self) -> None:
         self._pages, self._expected = iter(()), None
 

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """One method for each call.  Its caller is admitted, and its message is hostile."""
 
+import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
 from functools import partial
@@ -23,6 +24,7 @@ from quorumseal.refusal import Refusal, require
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, Attachment
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state import LogState
+from quorumseal.seams.calls import AddOnCall, CallHandler
 from quorumseal.wire.link import Published
 from quorumseal.wire.messages import (
     MAX_DIGESTS_PER_CALL,
@@ -54,10 +56,11 @@ class Answers:
         writer: Writer,
         membership: Membership,
         get_published: Callable[[str | None], Published],
+        find_handler: Callable[[str], CallHandler | None],
         limits: Limits,
     ) -> None:
         self._writer, self._membership, self._published = writer, membership, get_published
-        self._limits = limits
+        self._find_handler, self._limits = find_handler, limits
         self.pages = Pages(writer)
         self.by_call: Mapping[str, Answer] = {
             "Start": partial(self._submit, wire.StartResponse()),
@@ -74,6 +77,7 @@ class Answers:
             "GetProposals": self._get_proposals,
             "GetInvitation": self._get_invitation,
             "Enroll": self._enroll,
+            "CallAddOn": self._call_add_on,
         }
 
     async def _submit(
@@ -169,6 +173,24 @@ class Answers:
         await turn.in_writer(self._writer, partial(self._membership.enrol, read_envelope(request.enrolment)))
         await turn.in_thread(self._membership.refresh)
         return wire.EnrollResponse()
+
+    async def _call_add_on(self, request: wire.CallAddOnRequest, turn: Turn) -> Message:
+        require(0 <= request.wait_seconds <= MAX_WAIT_SECONDS, "message.malformed")
+        handler = self._find_handler(request.add_on)
+        if handler is None:
+            raise Refusal("add_on.unknown")
+        call = AddOnCall(caller=turn.caller.name, key=turn.caller.key, message=request.message)
+        answer = await turn.in_thread(partial(handler, call))
+        if isinstance(answer, bytes):
+            return wire.CallAddOnResponse(message=answer)
+        del call
+        request.ClearField("message")  # a call that waits has no turn, and must hold no memory
+        coming = asyncio.wrap_future(answer)
+        try:
+            await self.pages.wait_while_serving(turn, coming, request.wait_seconds)
+        finally:
+            answer.cancel()
+        return wire.CallAddOnResponse(message=b"" if answer.cancelled() else await coming)
 
     def _state(self) -> LogState:
         head = self._writer.head

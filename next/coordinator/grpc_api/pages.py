@@ -20,6 +20,7 @@ class Pages:
     def __init__(self, writer: Writer) -> None:
         self._writer = writer
         self._waiting: set[asyncio.Future[None]] = set()
+        self._waiting_for_others: set[asyncio.Future[None]] = set()
         self._is_closed = False
 
     def start(self) -> None:
@@ -34,7 +35,7 @@ class Pages:
 
     def close(self) -> None:
         self._is_closed = True
-        self._wake()
+        self._send_away()
 
     async def read(self, turn: Turn, origin: str | None, start: int, wait_seconds: float) -> LogPage:
         reader = self._writer.reader
@@ -49,6 +50,28 @@ class Pages:
         if page is not None:
             return page
         return await turn.in_thread(partial(reader.read_page, origin, start))
+
+    async def wait_while_serving(self, turn: Turn, answer: asyncio.Future[bytes], seconds: float) -> None:
+        """Wait for something else than the log, and be sent to the next address like its readers."""
+        end = asyncio.get_running_loop().create_future()
+
+        async def wait() -> None:
+            timeout = 0 if self._is_closed else seconds
+            await asyncio.wait([answer, end], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+
+        self._waiting_for_others.add(end)
+        try:
+            await turn.pause(wait)
+        finally:
+            self._waiting_for_others.discard(end)
+        require(not self._is_closed, "coordinator.closing")
+        self._writer.require_serving()
+
+    def _send_away(self) -> None:
+        self._wake()
+        waiting, self._waiting_for_others = self._waiting_for_others, set()
+        for end in waiting:
+            end.set_result(None)
 
     async def _wait(self, seconds: float) -> None:
         news = asyncio.get_running_loop().create_future()
@@ -66,5 +89,5 @@ class Pages:
     def _watch_serving(self) -> None:
         """Send those who wait to the next address once this coordinator stands by."""
         if not self._writer.is_serving:
-            self._wake()
+            self._send_away()
         asyncio.get_running_loop().call_later(_WATCH_SECONDS, self._watch_serving)

@@ -54,6 +54,7 @@ class Coordinator:
             self._publisher.get_published,
             listen=settings.listen,
             tls=self._tls.newest_pair,
+            find_handler=self.host.handlers.get,
             limits=Limits() if settings.max_calls is None else Limits(calls=settings.max_calls),
         )
 

@@ -26,6 +26,7 @@ from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.history import History, Logged
 from quorumseal.rules.state import LogState
+from quorumseal.seams.calls import CallHandler
 from quorumseal.wire.link import Published
 
 _ENTRIES_AT_ONCE: Final = 100
@@ -38,6 +39,7 @@ class CoordinatorHost:
         self.settings_file, self._writer, self._publisher = settings_file, writer, publisher
         self._grown, self._seen = threading.Condition(), threading.local()
         self._shelf = publisher.shelf
+        self.handlers: dict[str, CallHandler] = {}
         writer.watch(self._wake)
 
     @property
@@ -97,6 +99,9 @@ class CoordinatorHost:
 
     def remember(self, add_on: str, name: str, data: bytes | None) -> None:
         self._shelf.remember(add_on, name, data)
+
+    def answer_calls(self, add_on: str, handler: CallHandler) -> None:
+        self.handlers[add_on] = handler
 
     def expect(self, add_on: str) -> None:
         with self._grown:

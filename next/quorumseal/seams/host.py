@@ -13,6 +13,7 @@ from typing import Final, Protocol
 
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.record.record import Record, digests_to_read, make_record
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.cases import cases_of
@@ -50,6 +51,21 @@ class AgentHost(Host, Protocol):
     @property
     def pinned(self) -> str:
         """The root that its owner has confirmed."""
+
+    @property
+    def name(self) -> str:
+        """Its owner's."""
+
+    @property
+    def folder(self) -> Path:
+        """Its home, in which an add-on may keep files."""
+
+    @property
+    def agent_key(self) -> PrivateKey:
+        """It calls and cosigns, and approves nothing.  What an add-on signs must begin with its own words."""
+
+    def call(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
+        """Return the answer of an add-on's service in the coordinator; nothing if it has none in time."""
 
     def entries(self, position: int) -> Iterator[bytes]:
         """Yield the entries from a position on, as of the last ``log``."""

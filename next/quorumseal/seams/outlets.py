@@ -10,6 +10,7 @@ from datetime import datetime
 from typing import Final, Protocol
 
 from quorumseal.rules.history import Logged
+from quorumseal.seams.calls import CallHandler
 from quorumseal.seams.host import Host, reporting
 from quorumseal.wire.link import Published
 
@@ -37,6 +38,9 @@ class OutletHost(Host, Protocol):
         """Return what an add-on has kept in the database."""
 
     def remember(self, add_on: str, name: str, data: bytes | None) -> None: ...
+
+    def answer_calls(self, add_on: str, handler: CallHandler) -> None:
+        """Have this answer what agents send by ``AgentHost.call``."""
 
     def expect(self, add_on: str) -> None:
         """Have ``fetch`` say so while an add-on has not delivered for a release."""

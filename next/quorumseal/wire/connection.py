@@ -146,6 +146,10 @@ class Connection:
     def enroll(self, enrolment: Envelope) -> None:
         self._call(wire.EnrollRequest(enrolment=write_envelope(enrolment)), wire.EnrollResponse)
 
+    def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
+        request = wire.CallAddOnRequest(add_on=add_on, message=message, wait_seconds=wait_seconds)
+        return self._call(request, wire.CallAddOnResponse, CALL_SECONDS + wait_seconds).message
+
     def close(self) -> None:
         self._channels.close()
 

@@ -82,4 +82,7 @@ class Link(Protocol):
 
     def enroll(self, enrolment: Envelope) -> None: ...
 
+    def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
+        """Return the answer of an add-on's service; nothing if it has none in time."""
+
     def close(self) -> None: ...

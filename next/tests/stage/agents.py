@@ -111,6 +111,9 @@ class OfficeLink:
     def enroll(self, _enrolment: Envelope) -> None:
         self._count("enroll")
 
+    def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:  # noqa: ARG002
+        raise Refusal("add_on.unknown")
+
     def close(self) -> None:
         pass
 

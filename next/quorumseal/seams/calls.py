@@ -1,0 +1,23 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Calls from an add-on in an agent to its service in the coordinator.  Neither believes the other's bytes."""
+
+from collections.abc import Callable
+from concurrent.futures import Future
+from typing import TypeAlias
+
+from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.value import Value
+
+
+class AddOnCall(Value):
+    """Only the key is proved: a newcomer or an auditor may have any name that no policy lists for it."""
+
+    caller: str
+    key: PublicKey
+    message: bytes
+    """At most a MiB."""
+
+
+CallHandler: TypeAlias = Callable[[AddOnCall], "bytes | Future[bytes]"]
+"""It runs at its caller's expense, and must not wait: for that it returns a future, which is cancelled when
+the caller stops waiting.  It may raise a ``Refusal`` of the family ``add_on``."""
