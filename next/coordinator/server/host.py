@@ -4,7 +4,7 @@
 import threading
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from datetime import datetime
+from datetime import datetime, timedelta
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -93,6 +93,9 @@ class CoordinatorHost:
 
     def published(self, request: str | None) -> Published:
         return self._publisher.get_published(request)
+
+    def renew_status(self, max_age: timedelta) -> None:
+        self._writer.run(lambda batch: batch.step.renew_status(max_age)).result()
 
     def recall(self, add_on: str, name: str) -> bytes | None:
         return self._shelf.recall(add_on, name)

@@ -20,6 +20,7 @@ _DECISIONS: Final = "signer_agent.decisions"
 _RELEASES: Final = "signer_agent.releases"
 _ORGANISATION: Final = "signer_agent.organisation"
 _OPERATOR: Final = "coordinator.operator"
+_RELEASE_KEY: Final = "quorumseal_addons.release_key"
 _AUDIT: Final = "quorumseal_addons.audit"
 
 # fmt: off
@@ -73,6 +74,9 @@ COMMANDS: Final = {
     ),
     "coordinator rotate-key": Command(f"{_OPERATOR}.rotate_key_command", "propose a new key for the log"),
 
+    "release-key create": Command(f"{_RELEASE_KEY}.create_command", "set up a key for gpg and other tools"),
+    "release-key sign": Command(f"{_RELEASE_KEY}.sign_command", "sign a release that its quorum approved"),
+
     "audit ask": Command(f"{_AUDIT}.ask_command", "answer an auditor's question"),
     "audit check": Command(f"{_AUDIT}.check_command", "replay the log or a pack: was any rule bent?"),
     "audit export": Command(f"{_AUDIT}.export_command", "write an audit pack, or stream new entries"),
@@ -85,6 +89,7 @@ GROUPS: Final = {
     "policy": "show and change who may approve what",
     "key": "replace or block a key",
     "coordinator": "run the server",
+    "release-key": "sign approved releases for other tools",
     "audit": "inspect the log",
 }
 """The first words of commands that have two."""
@@ -92,7 +97,10 @@ GROUPS: Final = {
 # The other seams of add-ons; ``quorumseal.seams`` says what each module must have.
 INSPECTORS: Final[tuple[str, ...]] = ()
 AGENT_SERVICES: Final[tuple[str, ...]] = ()
-COORDINATOR_SERVICES: Final[tuple[str, ...]] = ("quorumseal_addons.pages.service",)
+COORDINATOR_SERVICES: Final[tuple[str, ...]] = (
+    f"{_RELEASE_KEY}.service",
+    "quorumseal_addons.pages.service",
+)
 PASSKEY_INVITERS: Final[tuple[str, ...]] = ()
 FOLDERS_BESIDE: Final = ("approvals", "signatures", "timestamps")
 """What add-ons may publish beside a bundle, as ``PRODUCT@VERSION.FOLDER``."""

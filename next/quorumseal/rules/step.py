@@ -103,6 +103,12 @@ class Step:
             if _status_due(self._founded) <= self.at:
                 self._write_status()
 
+    def renew_status(self, max_age: timedelta) -> None:
+        """Write a status entry for somebody who needs a younger one than the daily."""
+        last = self._founded.witnessing.last_status_at
+        if last is None or last + max_age <= self.at:
+            self._write_status()
+
     def _decide(self, envelope: Envelope, request: str) -> Statement:
         """Most statements are decisions, so only the kernel reads one."""
         case = case_of(request, self._founded, self.store)

@@ -6,7 +6,7 @@ The log is its outbox, so the writer does nothing for it, and an outlet that is 
 
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Final, Protocol
 
 from quorumseal.rules.history import Logged
@@ -33,6 +33,9 @@ class OutletHost(Host, Protocol):
         """Return some entries from a position on.  A standby has none, so only one coordinator delivers."""
 
     def published(self, request: str | None) -> Published: ...
+
+    def renew_status(self, max_age: timedelta) -> None:
+        """Give the witnesses a new status entry to cosign, unless the last one is younger."""
 
     def recall(self, add_on: str, name: str) -> bytes | None:
         """Return what an add-on has kept in the database."""

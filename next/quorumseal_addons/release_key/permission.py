@@ -1,12 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """When a release key may sign.  Its signatures never lapse, so it asks for more than ``verify`` does."""
 
+from datetime import timedelta
+from typing import Final
+
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.kernel.tally import count
 from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.rules.terms import terms_of
+
+MAX_STATUS_AGE: Final = timedelta(hours=2)
+"""For so long after witnesses last vouched for the log, a coordinator could hide a revocation."""
+OUTDATED: Final = "release_key.outdated"
 
 
 def find_release_key(policy: Policy, product: str) -> PublicKey | None:
@@ -29,6 +37,8 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
     if request.action is not Action.RELEASE:
         reason = f"{release} has no full approval, and a release key's signature never lapses"
         raise ExplainedError("release_key.provisional", reason, "Have it ratified first.")
+    if terms_of(newest).drill:
+        raise ExplainedError("release_key.drill", "A drill gets no signature", "Found a real organisation.")
     if not count(ceremony, newest).is_approved:
         reason = f"Those who approved {release} are no quorum under today's policy"
-        raise ExplainedError("release_key.outdated", reason, "Release its files again as a new version.")
+        raise ExplainedError(OUTDATED, reason, "Release its files again as a new version.")

@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal release-key create``."""
+
+import json
+import sys
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
+
+from quorumseal.cli.dialogue import read_passphrase
+from quorumseal.cli.files import replace_file
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.consumer.knowledge import read_trust_file
+from quorumseal.governance.commented_file import write_release_key
+from quorumseal.governance.words import all_of
+from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.kernel.signers import Key
+from quorumseal.keys.sources import create_key_file, read_public_key, unlock_key
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.proofs.strict_json.values import check_name
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import FormatError
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.value import Value, plain
+from quorumseal_addons.release_key.consumer_lines import COMPARE_FILES, consumer_lines
+from quorumseal_addons.release_key.machine import MEMORY_NAME, begin_memory, read_memory
+from quorumseal_addons.release_key.openpgp import openpgp_fingerprint
+from quorumseal_addons.release_key.questions import TABLE
+from quorumseal_addons.release_key.sign_command import add_key_options, key_source
+from quorumseal_addons.release_key.signatures import public_files
+
+ABOUT: Final = """\
+Set up a key that signs approved releases for gpg, ssh-keygen, openssl, cosign,
+podman and slsa-verifier. Run this on the machine that shall keep the key: best
+not the coordinator's. Run again, it keeps the key and shows its lines anew.
+
+  quorumseal release-key create --product widget --trust trust.json"""
+
+
+class Setup(Value):
+    """What others must be given."""
+
+    key: str
+    openpgp_fingerprint: str
+    policy: str
+    settings: str
+    public_files: tuple[str, ...]
+    consumers: dict[str, str]
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add = parser.add_argument
+    add("--product", action="append", default=[], required=True, type=_read_product, help="one that it signs")
+    add("--trust", metavar="FILE", help="a trust file from a signer, and never from the coordinator")
+    add(
+        "--folder",
+        type=Path,
+        default=Path("quorumseal-release-key"),
+        metavar="DIR",
+        help="(default: %(default)s)",
+    )
+    add_key_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    folder, passphrase_file = arguments.folder.absolute(), arguments.passphrase_file
+    organisation = _prepare(folder, arguments.trust)
+    source = key_source(folder, arguments.key)
+    key = _open(source, passphrase_file, may_make=arguments.key is None)
+    command = [sys.executable, "-I", "-m", "quorumseal", "release-key", "sign", str(folder)]
+    command += ["--key", source] if arguments.key else []
+    command += ["--passphrase-file", str(passphrase_file.absolute())] if passphrase_file else []
+    listed = ReleaseKey(key=Key.of(key.public), products=frozenset(arguments.product))
+    setup = Setup(
+        key=key.public.fingerprint,
+        openpgp_fingerprint=openpgp_fingerprint(key.public),
+        policy=write_release_key(listed),
+        settings=f"[{TABLE}]\ncommand = {json.dumps(command, ensure_ascii=False)}\n",
+        public_files=_write_public_files(folder, organisation, key),
+        consumers=consumer_lines(organisation, key.public),
+    )
+    if arguments.json:
+        print_json({"done": True, "release_key": plain(setup)})
+    else:
+        _draw(setup, listed, arguments.folder)
+    return Exit.DONE
+
+
+def _prepare(folder: Path, trust_file: str | None) -> str:
+    """Return the organisation.  A second run must not make the machine forget what it has seen."""
+    if (folder / MEMORY_NAME).exists():
+        organisation = read_memory(folder).trust.organisation
+        if trust_file is not None and read_trust_file(trust_file).organisation != organisation:
+            reason = f"{as_word(str(folder))} signs for {organisation} already"
+            raise ExplainedError("usage.file", reason, "Name another folder with --folder.")
+        return organisation
+    if trust_file is None:
+        reason = "A release key must know whose releases it signs"
+        raise ExplainedError("usage.arguments", reason, "Get trust.json from a signer, and add --trust FILE.")
+    trust = read_trust_file(trust_file)
+    try:
+        folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+    except OSError as error:
+        reason = f"{as_word(str(folder))} cannot be made: {error.strerror}"
+        raise ExplainedError("usage.file", reason, "Name another folder with --folder.") from None
+    begin_memory(folder, trust)
+    return trust.organisation
+
+
+def _open(source: str, passphrase_file: Path | None, *, may_make: bool) -> PrivateKey:
+    if may_make and not Path(source).exists():
+        return create_key_file(source, read_passphrase(str(passphrase_file), "") if passphrase_file else None)
+    if not read_public_key(source).is_plain:
+        reason = "Other tools cannot check what a security key signs"
+        raise ExplainedError("key.unusable", reason, "Name an Ed25519 or P-256 key, in a file or a token.")
+    return unlock_key(source, passphrase_file)
+
+
+def _write_public_files(folder: Path, organisation: str, key: PrivateKey) -> tuple[str, ...]:
+    files = {f"{organisation}{Path(name).suffix}": data for name, data in public_files(organisation, key)}
+    for name, data in files.items():
+        replace_file(str(folder / name), data)
+    return tuple(str(folder / name) for name in files)
+
+
+def _draw(setup: Setup, listed: ReleaseKey, folder: Path) -> None:
+    screen = Screen(sys.stdout)
+    screen.say(
+        Mark.FACT, f"The release key for {all_of(listed.products)} is ready. It signs after two steps."
+    )
+    screen.add(f"Its fingerprint, for the root to compare: {setup.key}")
+    names = all_of([Path(each).name for each in setup.public_files])
+    for_operator = "1. The operator adds this to coordinator.toml; from another machine, by ssh:"
+    _draw_lines(screen, for_operator, setup.settings.splitlines())
+    for_root = "2. A member of the root runs quorumseal policy edit, and adds at the end:"
+    _draw_lines(screen, for_root, setup.policy.splitlines())
+    for_consumers = (
+        f"Give consumers {names} from {as_word(str(folder))}, once. With the files that "
+        f"fetch brings in {min(listed.products)}@VERSION.signatures, they run one of:"
+    )
+    _draw_lines(screen, for_consumers, setup.consumers.values())
+    _draw_lines(screen, "And then:", [COMPARE_FILES])
+
+
+def _draw_lines(screen: Screen, heading: str, lines: Iterable[str]) -> None:
+    screen.line()
+    screen.line(heading)
+    for line in lines:
+        screen.command("", line)
+
+
+def _read_product(text: str) -> str:
+    try:
+        return check_name(text)
+    except FormatError:
+        raise ArgumentTypeError("write it as the policy does, like widget") from None

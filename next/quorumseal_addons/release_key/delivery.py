@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Has each release that stands signed, and publishes only what follows from its request."""
+
+import logging
+import threading
+from collections.abc import Mapping
+from datetime import timedelta
+from functools import partial
+from typing import Final
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.refusal import BadSignatureError
+from quorumseal.rules import labels
+from quorumseal.rules.cases import Case
+from quorumseal.rules.state import LogState
+from quorumseal.seams.outlets import OutletHost
+from quorumseal.seams.releases import publish_beside
+from quorumseal_addons.release_key.permission import (
+    MAX_STATUS_AGE,
+    OUTDATED,
+    check_may_sign,
+    find_release_key,
+)
+from quorumseal_addons.release_key.questions import Question, ask, read_command, wrong_answer
+from quorumseal_addons.release_key.service import FOLDER
+from quorumseal_addons.release_key.signatures import files_of, messages_of
+
+_MISSED_FOR: Final = timedelta(days=7)
+"""So long it is a trouble that a release can get no signature.  A new key meets many older ones."""
+
+
+def deliver(host: OutletHost, stop: threading.Event) -> None:
+    publish_beside(host, FOLDER, partial(make_files, host), stop, edition=edition_of)
+
+
+def edition_of(state: LogState, case: Case) -> str:
+    key = find_release_key(state.policy, case.request.product)
+    return "" if key is None else key.id
+
+
+def make_files(host: OutletHost, case: Case) -> Mapping[str, bytes]:
+    with host.log() as (state, _):
+        organisation, key = state.root.organisation, find_release_key(state.policy, case.request.product)
+    if key is None:
+        return {}
+    try:
+        check_may_sign(key, case.ceremony, state.policy)
+    except ExplainedError as refusal:
+        if refusal.code != OUTDATED or host.now() < case.chain[-1].entry.at + _MISSED_FOR:
+            raise
+        logging.getLogger(FOLDER).warning("%s, so it gets no signature", refusal.reason)
+        return {}
+    signatures = _sign(host, case, messages_of(organisation, case.request, key))
+    try:
+        return files_of(organisation, case.request, key, signatures)
+    except BadSignatureError:
+        raise wrong_answer() from None
+
+
+def _sign(host: OutletHost, case: Case, messages: tuple[bytes, ...]) -> Mapping[bytes, bytes]:
+    """Return the signatures, unverified."""
+    command = read_command(host.settings_file, case.request.product)
+    _require_fresh_status(host)
+    published = host.published(case.request.digest)
+    answer = ask(command, Question(bundle=published.bundle, status=published.status))
+    return dict(zip(messages, answer.signatures, strict=False))
+
+
+def _require_fresh_status(host: OutletHost) -> None:
+    """The daily status entry is too old for the key's machine, if that was away or a witness came late."""
+    with host.log() as (state, history):
+        found = history.find(labels.STATUSES, newest=1, before=state.witnessing.witnessed_status + 1)
+    since = host.now() - MAX_STATUS_AGE * 0.75
+    if not any(each.entry.policy == state.policy.digest and each.entry.at > since for each in found):
+        host.renew_status(MAX_STATUS_AGE / 2)
+        reason = "The release key waits until witnesses have seen the log as it is now"
+        raise ExplainedError(
+            "release_key.waiting", reason, "A witness runs:", command="quorumseal agent run --once"
+        )

@@ -1,0 +1,93 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The machine that has a release key.  An attacker may own the coordinator, and write every question."""
+
+import fcntl
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import datetime
+from pathlib import Path
+from typing import Final
+
+from quorumseal.cli.files import open_plain_file, read_bytes, replace_file
+from quorumseal.kernel import verifier
+from quorumseal.kernel.commit import Commit, read_commit
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, read_payload, write_file
+from quorumseal.kernel.entries import Outcome
+from quorumseal.kernel.files import File
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.status import StatusFile, VerifiedStatus, open_status
+from quorumseal.kernel.trust import Trust
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.refusal import require
+from quorumseal.value import replace
+from quorumseal_addons.release_key.permission import MAX_STATUS_AGE, check_may_sign
+from quorumseal_addons.release_key.questions import Answer, Question
+from quorumseal_addons.release_key.signatures import messages_of
+
+MEMORY_NAME: Final = "memory.json"
+KEY_NAME: Final = "release.key"
+_LOCK_NAME: Final = "lock"
+
+
+class MachineMemory(Document):
+    """All that questions have proved, so that no later one can hide it."""
+
+    TYPE = "https://quorumseal.dev/release-key-memory/v1"
+
+    trust: Trust
+    revocations: tuple[Outcome, ...] = ()
+
+
+def begin_memory(folder: Path, trust: Trust) -> None:
+    replace_file(str(folder / _LOCK_NAME), b"")
+    replace_file(str(folder / MEMORY_NAME), write_file(MachineMemory(trust=trust)))
+
+
+def read_memory(folder: Path) -> MachineMemory:
+    return read_file(read_bytes(str(folder / MEMORY_NAME), MAX_DOCUMENT_BYTES), MachineMemory)
+
+
+def answer(question: Question, folder: Path, key: PrivateKey, *, at: datetime) -> Answer:
+    """Sign a release that verifies whole, with a fresh status that lists it."""
+    with _taking_turns(folder):
+        trust, status = _learn(question.status, folder)
+        strict = replace(
+            trust, status_required=True, max_signed_age=MAX_STATUS_AGE, max_witnessed_age=MAX_STATUS_AGE
+        )
+        commit = _verify_whole(question.bundle, strict, status, at)
+        require(commit.entry.digest in status.commits, "release.unlisted")
+        check_may_sign(key.public, commit.ceremony, status.policy)
+        root = read_payload(read_file(question.status, StatusFile).signed.roots[-1].payload, Root)
+        messages = messages_of(root.organisation, commit.ceremony.request, key.public)
+        return Answer(signatures=tuple(map(key.sign, messages)))
+
+
+def _learn(status_file: bytes, folder: Path) -> tuple[Trust, VerifiedStatus]:
+    """Return a status with every revocation ever seen; keep its news, even if nothing is signed."""
+    known = read_memory(folder)
+    status = open_status(status_file, known.trust)
+    require(known.trust.oldest_policy in (None, *status.policy.lineage), "policy.too_old")
+    revocations = status.revocations.union(known.revocations)
+    memory = MachineMemory(
+        trust=replace(known.trust, root=status.policy.root, oldest_policy=status.policy.digest),
+        revocations=tuple(sorted(revocations, key=lambda each: each.commit)),
+    )
+    if memory != known:
+        replace_file(str(folder / MEMORY_NAME), write_file(memory))
+    return memory.trust, replace(status, revocations=revocations)
+
+
+def _verify_whole(data: bytes, trust: Trust, status: VerifiedStatus, at: datetime) -> Commit:
+    """Ask about all that the bundle claims; ``verify`` reads it again, and believes none of it."""
+    bundle = read_file(data, verifier.Bundle)
+    claimed = read_commit(read_payload(bundle.signed.policy.payload, Policy), bundle.entries).ceremony.request
+    files = (File(path=each.name, sha256=each.digest.sha256) for each in claimed.artifacts if not each.uri)
+    return verifier.verify(data, trust, verifier.Question(files=tuple(files)), status=status, at=at).commit
+
+
+@contextmanager
+def _taking_turns(folder: Path) -> Iterator[None]:
+    """Or one question could write over what another has just proved."""
+    with open_plain_file(str(folder / _LOCK_NAME)) as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield

@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The coordinator's service.  The policy switches it on, so a missing setting is said, and not overlooked."""
+
+import threading
+from contextlib import suppress
+from typing import Final
+
+from quorumseal.refusal import Refusal
+from quorumseal.seams.outlets import OutletHost
+
+FOLDER: Final = "signatures"
+_PAUSE_SECONDS: Final = 1.0
+
+
+def serve(host: OutletHost, stop: threading.Event) -> None:
+    while not _has_work(host):
+        if stop.wait(_PAUSE_SECONDS):
+            return
+    from quorumseal_addons.release_key.delivery import deliver
+
+    deliver(host, stop)
+
+
+def _has_work(host: OutletHost) -> bool:
+    """What a former key has signed must still be withdrawn."""
+    with suppress(Refusal):  # not founded yet, or the database is away
+        with host.log() as (state, _):
+            has_key = bool(state.policy.release_keys)
+        return has_key or host.recall(FOLDER, "agenda") is not None
+    return False

@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal release-key sign``."""
+
+import sys
+from argparse import ArgumentParser, Namespace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file, write_file
+from quorumseal.keys.sources import resolve_source, unlock_key
+from quorumseal.refusal import Refusal
+from quorumseal_addons.release_key.machine import KEY_NAME, answer
+from quorumseal_addons.release_key.questions import Question
+
+ABOUT: Final = """\
+Sign a release with the release key, if its whole quorum has approved it and
+it still stands. This needs no network.
+
+The coordinator runs this, with a bundle and a status file on standard input.
+Neither is believed: both are verified by the root that the folder pins."""
+
+_WORDS: Final = {
+    "root.not_pinned": "it is of another organisation",
+    "policy.too_old": "this machine has seen a newer policy",
+    "status.stale": "no witness has vouched for the log in the last two hours, by this machine's clock",
+    "clock.behind": "this machine's clock is behind",
+    "release.revoked": "it is revoked",
+    "release.held": "it is on hold",
+    "release.revoked_key": "it rests on a revoked key",
+    "release.provisional": "it is a break-glass",
+    "quorum.short": "an approval is missing",
+}
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument(
+        "folder", type=Path, metavar="DIR", help="the folder that release-key create has made"
+    )
+    add_key_options(parser)
+
+
+def add_key_options(parser: ArgumentParser) -> None:
+    parser.add_argument(
+        "--key",
+        metavar="SOURCE",
+        help="a key file, or a token's fingerprint in the ssh-agent (default: in DIR)",
+    )
+    parser.add_argument(
+        "--passphrase-file", type=Path, metavar="FILE", help="it has the key file's passphrase"
+    )
+
+
+def key_source(folder: Path, named: str | None) -> str:
+    return resolve_source(named or str(folder / KEY_NAME), Path())
+
+
+def run(arguments: Namespace) -> int:
+    key = unlock_key(key_source(arguments.folder, arguments.key), arguments.passphrase_file)
+    question = _read_question()
+    try:
+        signed = answer(question, arguments.folder, key, at=datetime.now(UTC))
+    except ExplainedError:
+        raise
+    except Refusal as refusal:
+        reason = f"Nothing was signed: {_WORDS.get(refusal.code, 'the release does not verify')}"
+        next_step = "If the release stands, compare the clocks, and audit the log."
+        raise ExplainedError(refusal.code, reason, next_step) from None
+    sys.stdout.write(write_file(signed).decode() + "\n")
+    return Exit.DONE
+
+
+def _read_question() -> Question:
+    """The clock is read afterwards: a caller could send slowly, until after a revocation."""
+    try:
+        return read_file(
+            b"" if sys.stdin.isatty() else sys.stdin.buffer.read(MAX_DOCUMENT_BYTES + 1), Question
+        )
+    except Refusal:
+        reason = "The release key is ready, but standard input has no question of a coordinator"
+        next_step = "Name this command under [release_key] in coordinator.toml."
+        raise ExplainedError("usage.question", reason, next_step) from None
