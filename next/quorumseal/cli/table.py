@@ -53,6 +53,7 @@ COMMANDS: Final = {
     "submit": Command(f"{_RELEASES}.submit_command", "send what an air-gapped signer has signed"),
 
     "join": Command(f"{_ORGANISATION}.join_command", "join an organisation by its invitation"),
+    "gate": Command("quorumseal_addons.forges.gate_command", "hold pipelines' jobs until a quorum approves"),
     "agent run": Command("signer_agent.service.run_command", "keep reading and cosigning the log"),
     "policy show": Command(f"{_ORGANISATION}.show_command", "show the policy in words"),
     "policy check": Command(f"{_ORGANISATION}.check_command", "say what a policy.toml would change"),
