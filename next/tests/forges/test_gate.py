@@ -26,7 +26,7 @@ from tests.forges.stage.gitlab import GitLabDouble
 from tests.forges.stage.story import LOGINS, PromptThread, Story, add_gate_settings, build, states
 from tests.stage.agents import open_laptops
 from tests.stage.documents import HOUR, need, rule
-from tests.stage.office import ASKERS
+from tests.stage.office import ASKERS, TERMS
 from tests.stage.people import People
 from tests.stage.table import for_each_row
 
@@ -111,7 +111,7 @@ def test_a_rejection_ends_this_attempt_and_another_attempt_asks_anew(story: Stor
 def test_the_gate_asks_again_after_a_new_policy_but_not_after_a_no(story: Story) -> None:
     run = story.push()
     story.catch_up()
-    story.office.adopt(replace(story.office.propose(), at_once=True))
+    story.office.change(notes=replace(TERMS, at_once=True).to_json())
     story.look(2)
     assert (states(run), len(story.asked())) == ([], 2)
     story.office.reject(story.asked()[1], "bob")  # no veto, so the request stays open
