@@ -59,6 +59,15 @@ def database_url(request: pytest.FixtureRequest, tmp_path: Path) -> str:
     return str(request.getfixturevalue("postgresql_url"))
 
 
+@pytest.fixture(autouse=True)
+def without_inspectors(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Each would start a process at every review.  Real processes have them, and tests with the mark."""
+    with pytest.MonkeyPatch.context() as patch:
+        if request.node.get_closest_marker("inspected") is None:
+            patch.setattr("signer_agent.review.review.INSPECTORS", ())
+        yield
+
+
 @pytest.fixture
 def team(tmp_path: Path) -> Iterator[Team]:
     """Machines on which real commands run; ``team.found()`` makes them an organisation."""

@@ -77,6 +77,9 @@ COMMANDS: Final = {
 
     "release-key create": Command(f"{_RELEASE_KEY}.create_command", "set up a key for gpg and other tools"),
     "release-key sign": Command(f"{_RELEASE_KEY}.sign_command", "sign a release that its quorum approved"),
+    "compare": Command(
+        "quorumseal_addons.inspect.compare_command", "show what is new in an artifact", "compared"
+    ),
 
     "audit ask": Command(f"{_AUDIT}.ask_command", "answer an auditor's question"),
     "audit check": Command(f"{_AUDIT}.check_command", "replay the log or a pack: was any rule bent?"),
@@ -96,7 +99,7 @@ GROUPS: Final = {
 """The first words of commands that have two."""
 
 # The other seams of add-ons; ``quorumseal.seams`` says what each module must have.
-INSPECTORS: Final[tuple[str, ...]] = ()
+INSPECTORS: Final[tuple[str, ...]] = ("quorumseal_addons.inspect.inspector",)
 AGENT_SERVICES: Final[tuple[str, ...]] = ()
 COORDINATOR_SERVICES: Final[tuple[str, ...]] = (
     f"{_RELEASE_KEY}.service",

@@ -62,6 +62,10 @@ veto_window = {veto_window}
 report_within = {report_within}
 break_glass_per_quarter = {terms.break_glass_per_quarter}
 
+# Where provenance must say that a product was built from:
+# widget = "github.com/acme/widget"
+[sources]
+{sources}
 # Business time.  A zone is like "Europe/Berlin", a holiday like "2027-01-01".
 [calendar]
 {calendar}"""
@@ -89,6 +93,7 @@ def write_plan(plan: Plan) -> str:
         turns=_toml(terms.turns),
         veto_window=_toml(write_span(terms.veto_window)),
         report_within=_toml(write_span(terms.report_within)),
+        sources=_lines((each.product, each.repository) for each in terms.sources or ()),
         calendar=_lines(terms.calendar.to_json().items()),
     )
 

@@ -16,6 +16,7 @@ from quorumseal.governance.words import (
     root_text,
     rule_text,
     some_of,
+    source_text,
     span_text,
 )
 from quorumseal.kernel.policy import Action, Policy, Root
@@ -95,5 +96,6 @@ def _terms(terms: Terms) -> Iterator[Line]:
         yield "invited", ", then ".join(terms.turns)
     veto, report = duration_text(terms.veto_window), duration_text(terms.report_within)
     yield "emergencies", f"{terms.break_glass_per_quarter} a quarter; {veto} to veto; {report} to report"
+    yield from (("source", source_text(each)) for each in terms.sources or ())
     if terms.drill:
         yield "drill", "one person has all the keys, so verify refuses its releases"

@@ -23,6 +23,7 @@ from quorumseal.governance.words import (
     root_text,
     rule_text,
     some_of,
+    source_text,
     span_text,
 )
 from quorumseal.kernel.policy import Action, Policy, Root, Rule
@@ -50,6 +51,7 @@ _TERMS: Final[dict[str, Callable[[Terms], str]]] = {
     "time to veto": lambda terms: duration_text(terms.veto_window),
     "time to report": lambda terms: duration_text(terms.report_within),
     "emergencies": lambda terms: f"{terms.break_glass_per_quarter} a quarter",
+    "sources": lambda terms: "; ".join(map(source_text, terms.sources or ())) or "none",
     "drill": lambda terms: "yes" if terms.drill else "no",
 }
 
@@ -222,6 +224,7 @@ def _terms(was: Terms, now: Terms) -> Iterator[Difference]:
         "time to veto": now.veto_window < was.veto_window,
         "time to report": now.report_within > was.report_within,
         "emergencies": now.break_glass_per_quarter > was.break_glass_per_quarter,
+        "sources": not {*(was.sources or ())} <= {*(now.sources or ())},
         "drill": was.drill,
     }
     for about, text_of in _TERMS.items():

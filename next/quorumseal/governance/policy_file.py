@@ -144,6 +144,9 @@ def _read_terms(whole: Fields) -> Terms:
     for name in ("veto_window", "report_within"):
         if name in fields:
             signed[f"{name}_seconds"] = int(_parse(fields, name, _read_duration).total_seconds())
+    sources = _table(whole, "sources")
+    if products := sorted(_keys(sources)):
+        signed["sources"] = [{"product": each, "repository": sources.text(each)} for each in products]
     calendar = _table(whole, "calendar")
     given = {name: calendar.value(name) for name in calendar.names()}
     calendar = Fields({**Calendar().to_json(), **given}, calendar.where)

@@ -12,6 +12,7 @@ from quorumseal.kernel.quorum import Need, count_seats
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.calendar import Calendar, WorkingTime
 from quorumseal.rules.state import LogState
+from quorumseal.rules.terms import Source
 from quorumseal.terminal.foreign_text import visible
 from quorumseal.terminal.times import day_text, duration_text, time_text
 from quorumseal.terminal.words import count_text, names_text
@@ -124,3 +125,7 @@ def calendar_text(calendar: Calendar) -> str:
     holidays = f", except {all_of(calendar.holidays)}" if calendar.holidays else ""
     text = f"{days} {calendar.starts}-{calendar.ends} {calendar.zone}{holidays}"
     return visible(text, limit=len(text))
+
+
+def source_text(source: Source) -> str:
+    return f"{source.product} is built from {source.repository}"

@@ -63,6 +63,8 @@ def _check_names(plan: Plan) -> None:
     for rule in plan.rules:
         named = {*rule.requesters, *rule.veto, *(need.role for need in rule.quorum)}
         _check_known(f"The rule for {_about(rule)}", named, roles, "role")
+    products = {product for rule in plan.rules for product in rule.products}
+    _check_known("[sources]", [each.product for each in plan.terms.sources or ()], products, "product")
     ruled = Counter((rule.action, product) for rule in plan.rules for product in sorted(rule.products))
     for (action, product), count in ruled.items():
         if count > 1:

@@ -1,13 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """The ``notes`` of a policy: what the root expects of its coordinator.  No verifier judges them."""
 
+import re
 from datetime import timedelta
+from typing import Annotated, Final
 
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
-from quorumseal.proofs.strict_json.objects import JsonObject, Name
+from quorumseal.proofs.strict_json.objects import Between, JsonObject, Name
+from quorumseal.refusal import FormatError
 from quorumseal.rules.calendar import Calendar, Span, WorkingTime
 from quorumseal.rules.notes import find_notes
+
+_REPOSITORY: Final = (
+    r"[a-z0-9][a-z0-9.-]*(/[A-Za-z0-9._~-]+)+(?<!\.git)(@refs/(heads|tags)/([A-Za-z0-9@._/+#-]+\*?|\*))?"
+)
 
 
 class AgentKey(JsonObject):
@@ -15,6 +22,17 @@ class AgentKey(JsonObject):
 
     name: Name
     key: Key
+
+
+class Source(JsonObject):
+    """The repository that a product's provenance must name; and perhaps a branch or tags in it."""
+
+    product: Name
+    repository: str
+
+    def check(self) -> None:
+        if not re.fullmatch(_REPOSITORY, self.repository):  # with another spelling, nothing would ever pass
+            raise FormatError(f"write the source of {self.product} like github.com/acme/widget@refs/tags/*")
 
 
 class Terms(JsonObject):
@@ -35,6 +53,10 @@ class Terms(JsonObject):
     """This policy does not wait for open requests."""
     drill: bool = False
     """One person has all the keys."""
+    sources: Annotated[tuple[Source, ...], Between(1)] | None = None
+
+    def source_of(self, product: str) -> str | None:
+        return next((each.repository for each in self.sources or () if each.product == product), None)
 
 
 def terms_of(policy: Policy) -> Terms:

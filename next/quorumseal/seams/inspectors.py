@@ -1,29 +1,50 @@
 # SPDX-License-Identifier: Apache-2.0
 """Inspectors look into artifacts.  Each is a child process, so no parser runs beside a signing key."""
 
+import hashlib
+import json
 import subprocess
 import sys
 from collections.abc import Sequence
+from datetime import datetime
 from tempfile import TemporaryFile
 from typing import Final
 
 from quorumseal.cli.table import INSPECTORS
-from quorumseal.proofs.strict_json.document import canonical_json, read_json
+from quorumseal.proofs.strict_json.document import read_json
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.objects import JsonObject, Name
-from quorumseal.record.findings import Finding
+from quorumseal.record.findings import MAX_FINDINGS_BYTES, Finding
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
 
 MAX_INSPECTION_SECONDS: Final = 120.0
-MAX_INSPECTION_BYTES: Final = 128 << 10
+MAX_INSPECTION_BYTES: Final = MAX_FINDINGS_BYTES
 
 
 class LocalFile(JsonObject):
-    """An artifact or evidence, by its name in the request, and where it lies on this machine."""
+    """An artifact or evidence, as the request names it."""
 
     name: str
-    path: str
+    sha256: str
+    path: str | None = None
+    """A private copy with these bytes, if this machine has one."""
+    uri: str | None = None
+    """Only an image has one."""
+
+    @property
+    def key(self) -> str:
+        """What an inspector remembers it by.  How bytes are read depends on their name."""
+        return hashlib.sha256(f"{self.sha256} {self.name}".encode()).hexdigest()
+
+
+class Baseline(JsonObject):
+    """The last release that a full quorum approved, and that still stands."""
+
+    version: str
+    asked_at: datetime
+    artifacts: tuple[LocalFile, ...]
+    evidence: tuple[LocalFile, ...] = ()
 
 
 class Sample(JsonObject):
@@ -31,10 +52,18 @@ class Sample(JsonObject):
 
     product: Name
     version: str
+    requester: str
+    at: datetime
     artifacts: tuple[LocalFile, ...]
     evidence: tuple[LocalFile, ...] = ()
-    baseline: tuple[LocalFile, ...] = ()
-    """The artifacts of the release before; without any, everything counts as new."""
+    checks: frozenset[Name] = frozenset()
+    """Those that the rule asks of any role, waived or not."""
+    source: str | None = None
+    """The product's repository, as the policy names it."""
+    baseline: Baseline | None = None
+    """Without one, everything counts as new."""
+    memory: str | None = None
+    """The inspectors' own folder.  An earlier artifact is not looked for if a file there has its ``key``."""
 
 
 class Inspection(JsonObject):
@@ -43,6 +72,8 @@ class Inspection(JsonObject):
     findings: tuple[Finding, ...] = ()
     checks: frozenset[Name] = frozenset()
     """Those that passed."""
+    failed: frozenset[Name] = frozenset()
+    """Those that it decides, and that did not pass.  No signer can just state them."""
 
 
 def inspect(
@@ -53,6 +84,7 @@ def inspect(
     return Inspection(
         findings=tuple(finding for each in answers for finding in each.findings),
         checks=frozenset(check for each in answers for check in each.checks),
+        failed=frozenset(check for each in answers for check in each.failed),
     )
 
 
@@ -62,7 +94,7 @@ def _ask(module: str, sample: Sample, max_seconds: float) -> Inspection:
             subprocess.run(  # noqa: S603 - a module of our own table
                 # -P: else Python would load modules from the present folder, where a download can be.
                 [sys.executable, "-P", "-m", module],
-                input=canonical_json(sample.to_json()),
+                input=json.dumps(sample.to_json()).encode(),
                 stdout=answer,
                 stderr=subprocess.DEVNULL,
                 timeout=max_seconds,

@@ -20,9 +20,9 @@ from signer_agent.releases.release_argument import (
     add_request_option,
     request_option,
 )
-from signer_agent.review.evidence import save_evidence
+from signer_agent.review.evidence import read_evidence, save_evidence
 from signer_agent.review.files import FILES_MISSING, OTHER_BYTES, Sources, add_file_options
-from signer_agent.review.review import Review, private_folder, read_evidence, review_case
+from signer_agent.review.review import Review, private_folder, review_case
 
 ABOUT: Final = """\
 Show what approve would show, and sign nothing.

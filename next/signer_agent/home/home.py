@@ -57,6 +57,8 @@ class Home:
         self.settings_file = self.folder / "agent.toml"
         self.trust_file = self.folder / "trust.json"
         self.replica_file = self.folder / "replica.sqlite"
+        self.inspected_folder = self.folder / "inspected"
+        """What inspectors remember of artifacts."""
         self.cosigned_file = self.folder / "cosigned"
         """The checkpoint that its witness cosigned last.  It outlasts a replica that is lost or restored."""
 

@@ -28,6 +28,16 @@ def last_releases(history: History, product: str) -> list[Request]:
     return [read_payload(_request_payload(history, each), Request) for each in reversed(commits)]
 
 
+def find_baseline(agent: Agent, request: Request) -> Case | None:
+    """Return the last release of another version that vouches for what it had: approved in full, and good."""
+    for last in last_releases(agent.history, request.product):
+        if last.version != request.version and last.action is Action.RELEASE:
+            case = load_case(agent.history, last.digest)
+            if _condition_of(agent, case) in (Condition.GOOD, Condition.AWAITS_WITNESS):
+                return case
+    return None
+
+
 def released_as(history: History, release: Release) -> list[Case]:
     """Return the approved releases and break-glass releases of a version, the oldest first."""
     return labelled_cases(history, labels.released(*release))

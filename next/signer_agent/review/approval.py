@@ -123,7 +123,11 @@ def draft_approval(agent: Agent, request: Request, consent: Consent) -> Approval
 
 def state_checks(desk: Desk, draft: Approval, review: Review, consent: Consent) -> Approval:
     """Return the approval with the checks that were made; refuse if its roles need more."""
-    if missing := sorted(draft.checks - consent.checks - review.passed):
+    if failed := sorted((draft.checks | consent.checks) & review.inspection.failed):
+        reason = f"Nothing was signed: the evidence does not pass the check {names_text(failed)}"
+        next_step = "Ask for a request with better evidence; or with --waive, if the policy allows that."
+        raise ExplainedError("review.checks", reason, next_step)
+    if missing := sorted(draft.checks - consent.checks - review.inspection.checks):
         reason = f"Nothing was signed: your role must check {names_text(missing)}"
         command = desk.again(" ".join(f"--check {each}" for each in missing))
         raise ExplainedError("review.checks", reason, "Once you have done that, say so:", command=command)

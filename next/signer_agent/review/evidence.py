@@ -2,6 +2,7 @@
 """Files that a requester attaches, such as test reports."""
 
 import os
+from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from quorumseal.artifacts.digests import FoundFile, find_files
@@ -9,8 +10,12 @@ from quorumseal.cli.files import open_plain_file
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.strict_json.values import check_artifact_name
 from quorumseal.refusal import FormatError
+from quorumseal.rules.admission import MAX_EVIDENCE_FILES
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES
+from quorumseal.rules.cases import Case
+from quorumseal.rules.notes import request_notes
 from quorumseal.terminal.foreign_text import as_word
+from signer_agent.agent import Agent
 
 
 def name_files(paths: Sequence[str]) -> dict[str, FoundFile]:
@@ -40,6 +45,15 @@ def gather_evidence(paths: Sequence[str]) -> dict[str, bytes]:
             reason = f"The evidence has more than {MAX_ATTACHED_BYTES >> 20} MiB"
             raise ExplainedError("usage.file", reason, "Attach less.")
     return evidence
+
+
+def read_evidence(agent: Agent, case: Case) -> dict[str, bytes]:
+    """Return the evidence that is there, by its names.  Of two with one name, one would hide the other."""
+    listed = request_notes(case.request).evidence
+    uses = Counter(each.name for each in listed)
+    named = [each for each in listed[:MAX_EVIDENCE_FILES] if uses[each.name] == 1]
+    found = agent.attachments({each.attachment for each in named})
+    return {each.name: found[each.attachment].content for each in named if each.attachment in found}
 
 
 def save_evidence(evidence: Mapping[str, bytes], folder: str) -> None:

@@ -4,46 +4,138 @@
 import hashlib
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from tempfile import NamedTemporaryFile
+from contextlib import suppress
+from tempfile import NamedTemporaryFile, mkdtemp
 from typing import Final
 
-from quorumseal.artifacts.finder import HashedFile
+from quorumseal.artifacts.finder import HashedFile, find_artifacts
 from quorumseal.cli.files import open_plain_file
 from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.statements import Request
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
-from quorumseal.seams.inspectors import Inspection, LocalFile, Sample, inspect
+from quorumseal.rules.notes import request_notes
+from quorumseal.seams.inspectors import Baseline, Inspection, LocalFile, Sample, inspect
+from quorumseal.terminal.screen import progress_meter
+from quorumseal.value import replace
+from signer_agent.agent import Agent
+from signer_agent.releases.past import find_baseline
+from signer_agent.review.evidence import read_evidence
+from signer_agent.review.files import Files, usual_folders
+from signer_agent.signing.statements import now
 
 _PIECE_BYTES: Final = 1 << 20
 
 
-def inspect_files(
+def inspect_release(
+    agent: Agent,
     request: Request,
-    files: Sequence[HashedFile],
+    files: Files,
     evidence: Mapping[str, bytes],
-    baseline: Sequence[HashedFile],
     modules: Sequence[str],
-    private_folder: str,
+    folder: str,
 ) -> Inspection:
+    matching = [each for each in files.hashed if each.matches]
+    rule = agent.state.policy.find_rule(request.action, request.product)
     try:
         sample = Sample(
             product=request.product,
             version=request.version,
-            artifacts=tuple(_copy(each, private_folder) for each in files),
-            evidence=tuple(_keep(name, [data], private_folder) for name, data in evidence.items()),
-            baseline=tuple(_copy(each, private_folder) for each in baseline),
+            requester=request.signer,
+            at=now(),
+            artifacts=_copy_artifacts(request, matching, folder),
+            evidence=_copy_evidence(request, evidence, folder),
+            checks=frozenset(check for need in (rule.quorum if rule else ()) for check in need.checks),
+            source=agent.state.terms.source_of(request.product),
+            baseline=_gather_baseline(agent, request, matching, folder),
+            memory=str(agent.home.inspected_folder),
         )
     except (OSError, ExplainedError):
         says = "The files changed, or there is no room for a copy: nothing was looked into"
         return Inspection(findings=(Finding(code="not-inspected", mark=Mark.WARNING, says=says),))
-    return inspect(sample, modules)
+    found = inspect(sample, modules)
+    # A check of some of the files is no check of the release.
+    is_whole = all(each.path or each.uri for each in sample.artifacts)
+    return found if is_whole else replace(found, checks=frozenset())
 
 
-def _copy(file: HashedFile, folder: str) -> LocalFile:
-    if file.is_downloaded:
-        return LocalFile(name=file.artifact.name, path=file.path)
-    return _keep(file.artifact.name, _read_again(file), folder)
+def _gather_baseline(
+    agent: Agent, request: Request, own: Sequence[HashedFile], folder: str
+) -> Baseline | None:
+    """What inspectors do not remember is looked for here, then where it was offered.  Its digest decides."""
+    case = find_baseline(agent, request)
+    if case is None:
+        return None
+    last, memory = case.request, agent.home.inspected_folder
+    wanted = [
+        each for each in last.artifacts if not each.uri and not os.path.exists(memory / _name(each).key)
+    ]
+    places = {os.path.dirname(each.path): None for each in own if not each.is_downloaded}
+    found = []
+    for place in (*places, *usual_folders(agent.settings)):  # the new file may have the old one's name
+        hashed = find_artifacts(
+            replace(last, artifacts=tuple(wanted)), (), [place], progress_meter("Hashing")
+        )
+        found += [each for each in hashed if each.matches]
+        wanted = [each for each in wanted if each not in {file.artifact for file in found}]
+    if wanted:
+        found += _download(
+            agent, request, last, wanted, folder, has_consent=any(each.is_downloaded for each in own)
+        )
+    return Baseline(
+        version=last.version,
+        asked_at=last.signed_at,
+        artifacts=_copy_artifacts(last, found, folder),
+        evidence=_copy_evidence(last, read_evidence(agent, case), folder),
+    )
+
+
+def _download(
+    agent: Agent,
+    request: Request,
+    last: Request,
+    wanted: Sequence[Subject],
+    folder: str,
+    *,
+    has_consent: bool,
+) -> list[HashedFile]:
+    """Consent to a download from one host holds for the release before, too."""
+    address = request_notes(last).download
+    if address is None:
+        return []
+
+    from quorumseal.artifacts.downloads import download_artifacts, is_allowed
+    from quorumseal.cli.http_client import NoAnswerError
+
+    is_same_host = address.split("/")[:3] == (request_notes(request).download or "").split("/")[:3]
+    if is_allowed(address, agent.settings.fetch) or (has_consent and is_same_host):
+        with suppress(NoAnswerError):
+            progress = progress_meter("Downloading the release before")
+            hashed = download_artifacts(address, wanted, mkdtemp(dir=folder), agent.settings.fetch, progress)
+            return [each for each in hashed if each.matches]
+    return []
+
+
+def _name(artifact: Subject) -> LocalFile:
+    return LocalFile(name=artifact.name, sha256=artifact.digest.sha256.hex(), uri=artifact.uri)
+
+
+def _copy_artifacts(request: Request, files: Sequence[HashedFile], folder: str) -> tuple[LocalFile, ...]:
+    paths = {
+        each.artifact: each.path if each.is_downloaded else _keep(_read_again(each), folder) for each in files
+    }
+    return tuple(replace(_name(each), path=paths.get(each)) for each in request.artifacts)
+
+
+def _copy_evidence(request: Request, evidence: Mapping[str, bytes], folder: str) -> tuple[LocalFile, ...]:
+    """What is withheld is listed, too: it could be the report that fails."""
+    here = (
+        LocalFile(name=name, sha256=hashlib.sha256(data).hexdigest(), path=_keep([data], folder))
+        for name, data in evidence.items()
+    )
+    withheld = (each.name for each in request_notes(request).evidence if each.name not in evidence)
+    return (*here, *(LocalFile(name=name, sha256="") for name in withheld))
 
 
 def _read_again(file: HashedFile) -> Iterator[bytes]:
@@ -56,7 +148,7 @@ def _read_again(file: HashedFile) -> Iterator[bytes]:
         raise OSError
 
 
-def _keep(name: str, pieces: Iterable[bytes], folder: str) -> LocalFile:
+def _keep(pieces: Iterable[bytes], folder: str) -> str:
     with NamedTemporaryFile(dir=folder, delete=False) as copy:
         copy.writelines(pieces)
-    return LocalFile(name=name, path=os.path.abspath(copy.name))
+    return os.path.abspath(copy.name)

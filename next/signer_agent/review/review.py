@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """What this machine finds out about a request.  It is shown, and an approval signs exactly that."""
 
-from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from tempfile import TemporaryDirectory
 
-from quorumseal.artifacts.finder import find_artifacts
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.cli.table import INSPECTORS
 from quorumseal.kernel.statements import Request
@@ -14,15 +12,15 @@ from quorumseal.record.attached import Attached
 from quorumseal.record.findings import Finding, arrange_findings
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import digests_to_read
-from quorumseal.rules.admission import MAX_EVIDENCE_FILES
 from quorumseal.rules.cases import Case, cases_of
 from quorumseal.rules.notes import request_notes
 from quorumseal.rules.state import revocations_of
-from quorumseal.terminal.screen import progress_meter
+from quorumseal.seams.inspectors import Inspection
 from quorumseal.value import Value
 from signer_agent.agent import Agent
 from signer_agent.releases.past import find_sharing, last_releases
-from signer_agent.review.files import Files, Sources, find_in_files, gather_files, usual_folders
+from signer_agent.review.evidence import read_evidence
+from signer_agent.review.files import Files, Sources, find_in_files, gather_files
 from signer_agent.review.findings import Background, find_colleagues_warnings, find_in_log
 from signer_agent.signing.statements import now
 
@@ -33,8 +31,8 @@ class Review(Value):
     request: Request
     files: Files
     findings: tuple[Finding, ...]
-    passed: frozenset[str] = frozenset()
-    """The checks that inspectors have made."""
+    inspection: Inspection = Inspection()
+    """What of it comes from inspectors, and the checks that they have made."""
 
     @property
     def warnings(self) -> tuple[Finding, ...]:
@@ -81,46 +79,17 @@ def review_request(
         last_versions=tuple(each.version for each in last),
         sharing_versions=() if request.action.releases else tuple(find_sharing(agent, request)),
     )
-    findings, passed = [*find_in_log(request, background, at=now())], frozenset[str]()
+    findings, inspection = [*find_in_log(request, background, at=now())], Inspection()
     if request.action.releases:
         findings += find_in_files(request, files)
         if INSPECTORS:
-            more, passed = _inspect(agent, request, files, evidence, last, folder)
-            findings += more
+            from signer_agent.review.inspection import inspect_release
+
+            inspection = inspect_release(agent, request, files, evidence, INSPECTORS, folder)
+            findings += inspection.findings
         elif evidence:
             says = "No program read the evidence"
             findings.append(Finding(code="evidence", mark=Mark.UNKNOWN, says=says, quotes=tuple(evidence)))
     for case in own:
         findings += [*find_colleagues_warnings(case, Attached(background.attachments), findings)]
-    return Review(request=request, files=files, findings=arrange_findings(findings), passed=passed)
-
-
-def read_evidence(agent: Agent, case: Case) -> dict[str, bytes]:
-    """Return the evidence that is there, by its names.  Of two with one name, one would hide the other."""
-    listed = request_notes(case.request).evidence
-    uses = Counter(each.name for each in listed)
-    named = [each for each in listed[:MAX_EVIDENCE_FILES] if uses[each.name] == 1]
-    found = agent.attachments({each.attachment for each in named})
-    return {each.name: found[each.attachment].content for each in named if each.attachment in found}
-
-
-def _inspect(
-    agent: Agent,
-    request: Request,
-    files: Files,
-    evidence: Mapping[str, bytes],
-    last: Sequence[Request],
-    folder: str,
-) -> tuple[Sequence[Finding], frozenset[str]]:
-    from signer_agent.review.inspection import inspect_files
-
-    before = next((each for each in last if each.version != request.version), None)
-    places = usual_folders(agent.settings)
-    baseline = [] if before is None else find_artifacts(before, (), places, progress_meter("Hashing"))
-    matching = [each for each in files.hashed if each.matches]
-    found = inspect_files(
-        request, matching, evidence, [each for each in baseline if each.matches], INSPECTORS, folder
-    )
-    # A check of some of the files is no check of the release.
-    is_whole = {each.artifact for each in matching} == set(request.artifacts)
-    return found.findings, found.checks if is_whole else frozenset()
+    return Review(request=request, files=files, findings=arrange_findings(findings), inspection=inspection)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A machine approves by itself only a plain release whose bytes it has, and of which nothing warns."""
+"""A machine approves by itself only a plain release whose bytes it has, unless the log warns."""
 
 import time
 from typing import Final
@@ -17,8 +17,9 @@ from quorumseal.terminal.screen import Screen, no_progress
 from signer_agent.agent import Agent
 from signer_agent.replica.troubles import explain
 from signer_agent.review.approval import Consent, check_may_approve, draft_approval, sign_approval
+from signer_agent.review.evidence import read_evidence
 from signer_agent.review.files import Files, check_approvable
-from signer_agent.review.review import private_folder, read_evidence, review_request
+from signer_agent.review.review import private_folder, review_request
 
 MIN_PAUSE_SECONDS: Final = 15.0
 MAX_PAUSE_SECONDS: Final = 900.0
@@ -90,8 +91,9 @@ def _approve(agent: Agent, case: Case) -> None:
     check_approvable(files, "")
     with private_folder() as folder:
         review = review_request(agent, request, files, read_evidence(agent, case), folder)
-    if review.warnings:
-        raise ExplainedError("review.warnings", visible(review.warnings[0].says), "")
-    if unmade := sorted(draft.checks - review.passed):
+    # What is inside is for people to judge, and nobody tells a machine "despite".  It signs what it found.
+    if warnings := [each for each in review.warnings if each not in review.inspection.findings]:
+        raise ExplainedError("review.warnings", visible(warnings[0].says), "")
+    if unmade := sorted(draft.checks - review.inspection.checks):
         raise ExplainedError("review.checks", f"No program here makes the check {unmade[0]}", "")
     sign_approval(agent, draft, review, None)

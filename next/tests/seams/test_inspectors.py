@@ -7,13 +7,20 @@ import pytest
 
 from quorumseal.record.marks import Mark
 from quorumseal.seams.inspectors import LocalFile, Sample, inspect
+from tests.stage.documents import START
 
-SAMPLE = Sample(product="widget", version="1.0", artifacts=(LocalFile(name="widget.tgz", path="w"),))
+SAMPLE = Sample(
+    product="widget",
+    version="1.0",
+    requester="rita",
+    at=START,
+    artifacts=(LocalFile(name="widget.tgz", sha256="00"),),
+)
 HONEST = """
 import json, sys
 name = json.load(sys.stdin)["artifacts"][0]["name"]
 finding = {"code": "install-script", "mark": "alarm", "says": "A new script runs", "quotes": [name]}
-print(json.dumps({"findings": [finding], "checks": ["scan"]}), flush=True)
+print(json.dumps({"findings": [finding], "checks": ["scan"], "failed": []}), flush=True)
 """
 
 
@@ -39,7 +46,7 @@ def test_an_inspector_reads_the_sample_and_one_that_is_missing_takes_nothing_fro
     [
         pytest.param("sys.exit(1)", id="crashes"),
         pytest.param("print('more')", id="writes no JSON"),
-        pytest.param("print(' ' * 200_000)", id="writes too much"),
+        pytest.param("print(' ' * 300_000)", id="writes too much"),
         pytest.param("import time; time.sleep(60)", id="hangs", marks=pytest.mark.slow),
     ],
 )

@@ -175,7 +175,7 @@ def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
         "import json, sys\n"
         "path = json.load(sys.stdin)['artifacts'][0]['path']\n"
         "found = {'code': 'seen', 'mark': 'fact', 'says': open(path).read(), 'quotes': [path]}\n"
-        "print(json.dumps({'findings': [found], 'checks': ['scan']}))"
+        "print(json.dumps({'findings': [found], 'checks': ['scan'], 'failed': []}))"
     )
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("scanner",))

@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads and compares artifacts under confinement: their makers may want to harm, or to waste time."""
+
+import os
+from collections.abc import Collection
+from math import ceil
+from typing import Final
+
+from quorumseal.cli.files import open_plain_file
+from quorumseal.record.findings import Finding
+from quorumseal_addons.inspect.confinement import run_confined
+from quorumseal_addons.inspect.contents.changes import find_changes
+from quorumseal_addons.inspect.contents.inventory import Format, Inventory
+from quorumseal_addons.inspect.contents.source_files import SourceFiles
+from quorumseal_addons.inspect.contents.written_inventory import read_inventory_bytes, write_inventory
+from quorumseal_addons.inspect.findings import alarm, read_answer, write_answer
+from quorumseal_addons.inspect.formats.artifact import load_decoders, read_artifact
+
+MAX_MEMORY_BYTES: Final = 256 << 20
+MAX_READING_SECONDS: Final = 5.0
+"""Of processor time; then the process has 2 more to write down what it found."""
+_MIN_BYTES_PER_SECOND: Final = 10 << 20
+"""Large artifacts get more time: what is made to be slow to read is small."""
+_MAX_COMPARING_SECONDS: Final = 4
+UNFINISHED: Final = alarm(
+    "not-compared", "What is new in it is not known: comparing takes too much time or memory"
+)
+
+
+def read_inventory(path: str, name: str, *, until: float, with_git_digests: bool = False) -> Inventory:
+    """Return what is inside an artifact of this name.  If not all was read, ``incomplete`` says why."""
+    load_decoders()
+    with open_plain_file(path) as artifact:
+        descriptor = artifact.fileno()
+        seconds = MAX_READING_SECONDS + os.fstat(descriptor).st_size / _MIN_BYTES_PER_SECOND
+        answer = run_confined(
+            lambda: write_inventory(
+                read_artifact(descriptor, name, seconds, with_git_digests=with_git_digests)
+            ),
+            memory_bytes=MAX_MEMORY_BYTES,
+            cpu_seconds=ceil(seconds) + 2,
+            until=until,
+            reads=descriptor,
+        )
+    try:
+        return read_inventory_bytes(answer)
+    except ValueError:
+        return Inventory(format=Format.FILE, incomplete="reading it takes too much time or memory")
+
+
+def compare_inventories(
+    old: Inventory | None,
+    new: Inventory,
+    *,
+    until: float,
+    source: SourceFiles | None = None,
+    packages_with_scripts: Collection[str] = (),
+) -> list[Finding]:
+    """Return what ``find_changes`` finds; what it does not finish is an alarm."""
+    answer = run_confined(
+        lambda: write_answer(
+            find_changes(old, new, source=source, packages_with_scripts=packages_with_scripts)
+        ),
+        memory_bytes=MAX_MEMORY_BYTES,
+        cpu_seconds=_MAX_COMPARING_SECONDS,
+        until=until,
+    )
+    try:
+        return read_answer(answer)[0] or [UNFINISHED]
+    except ValueError:
+        return [UNFINISHED]

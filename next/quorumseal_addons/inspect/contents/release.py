@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What is new in a release's artifacts since the one before.  No baseline is an empty baseline."""
+
+import re
+from collections.abc import Collection, Iterator, Sequence
+from pathlib import PurePosixPath
+
+from quorumseal.record.findings import Finding
+from quorumseal.seams.inspectors import LocalFile, Sample
+from quorumseal_addons.inspect.contents.inventory import Format, Inventory
+from quorumseal_addons.inspect.contents.memory import Memory
+from quorumseal_addons.inspect.contents.reader import compare_inventories, read_inventory
+from quorumseal_addons.inspect.findings import NOT_JUDGED, fact, place_finding, warning
+
+
+def compare_release(sample: Sample, scripted: Collection[str], *, until: float) -> Iterator[Finding]:
+    """``scripted`` are packages that run a command where they are installed, as the evidence says."""
+    memory, last = Memory(sample.memory), sample.baseline
+    pairs = match_artifacts(sample)
+    yield NOT_JUDGED
+    if last is None:
+        yield fact("baseline", "No earlier release stands, so everything counts as new")
+    else:
+        yield fact("baseline", f"Compared with {last.version}")
+    for artifact in sample.artifacts:
+        found = _compare_file(sample, artifact, pairs.get(artifact.name), memory, scripted, until)
+        yield from (
+            place_finding(each, artifact.name) if len(sample.artifacts) > 1 else each for each in found
+        )
+
+
+def _compare_file(
+    sample: Sample,
+    artifact: LocalFile,
+    earlier: LocalFile | None,
+    memory: Memory,
+    scripted: Collection[str],
+    until: float,
+) -> Iterator[Finding]:
+    new = _find_inventory(artifact, memory, until)
+    if new is None:
+        return  # the review warns of a file that is not here
+    old = _find_inventory(earlier, memory, until) if earlier else None
+    if sample.baseline and earlier is None:
+        yield warning("new-artifact", f"{sample.baseline.version} had no such file")
+    elif sample.baseline and old is None:
+        says = f"This machine has no copy of {sample.baseline.version}, so everything counts as new"
+        # Of one plain file, the copy would show no more than its size.
+        yield (fact if new.format is Format.FILE else warning)("baseline-missing", says)
+    yield from compare_inventories(old, new, until=until, packages_with_scripts=scripted)
+
+
+def _find_inventory(artifact: LocalFile, memory: Memory, until: float) -> Inventory | None:
+    found = memory.find(artifact.key)
+    if found is None and artifact.path is not None:
+        found = read_inventory(artifact.path, PurePosixPath(artifact.name).name, until=until)
+        memory.keep(artifact.key, found)
+    return found
+
+
+def match_artifacts(sample: Sample) -> dict[str, LocalFile]:
+    """Return the earlier artifact for each new one: the same name but for the version, or the only other."""
+    if sample.baseline is None:
+        return {}
+    named = _by_plain_name(sample.baseline.artifacts, sample.baseline.version)
+    new = _by_plain_name(sample.artifacts, sample.version)
+    found = {each.name: named[name] for name, each in new.items() if name in named}
+    left = [each for each in sample.artifacts if each.name not in found]
+    rest = [each for name, each in named.items() if name not in new]
+    if (
+        len(left) == len(rest) == 1
+        and PurePosixPath(left[0].name).suffix == PurePosixPath(rest[0].name).suffix
+    ):
+        found[left[0].name] = rest[0]
+    return found
+
+
+def _by_plain_name(artifacts: Sequence[LocalFile], version: str) -> dict[str, LocalFile]:
+    pattern = re.compile(rf"(?<![0-9A-Za-z.])v?{re.escape(version.removeprefix('v'))}(?![0-9A-Za-z])")
+    return {pattern.sub("*", each.name): each for each in artifacts}

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads in-toto statements: alone, in an envelope, or in sigstore's bundle.  It verifies no signature."""
+
+from base64 import b64decode
+from collections.abc import Iterable
+from typing import Final
+
+from quorumseal.refusal import quoted
+from quorumseal.terminal.words import count_text
+from quorumseal.value import replace
+from quorumseal_addons.inspect.evidence.document import (
+    JsonPart,
+    UnreadableEvidenceError,
+    read_digest,
+    read_documents,
+)
+from quorumseal_addons.inspect.evidence.forms import read_form
+from quorumseal_addons.inspect.evidence.report import OTHER_DIGEST, EvidenceReport, Topic
+
+_STATEMENT: Final = "https://in-toto.io/Statement/"
+_STATEMENT_TYPE: Final = "application/vnd.in-toto+json"
+
+
+def list_attestations(document: JsonPart) -> Iterable[JsonPart]:
+    """Return the bundles in an answer of GitHub's or npm's registry, or the document itself."""
+    if "attestations" not in document:
+        return [document]
+    return [each.part("bundle") for each in document.parts("attestations")]
+
+
+def read_attestation(document: JsonPart) -> EvidenceReport:
+    """Return what a document says, signed or not.  Its subjects go before what it has inside."""
+    if "messageSignature" in document:
+        return EvidenceReport(
+            topic=Topic.PROVENANCE, text="a signature of one file, not verified", is_signed=True
+        )
+    envelope = document.part("dsseEnvelope") if "dsseEnvelope" in document else document
+    if envelope.begins("payloadType", _STATEMENT_TYPE):
+        try:
+            (statement,) = read_documents(b64decode(envelope.text("payload"), validate=True))
+        except ValueError:
+            raise UnreadableEvidenceError("what is signed is not one statement in base64") from None
+        return replace(_read_statement(JsonPart(statement)), is_signed=True)
+    return _read_statement(document) if document.begins("_type", _STATEMENT) else read_form(document)
+
+
+def _read_statement(statement: JsonPart) -> EvidenceReport:
+    kind, predicate = statement.text("predicateType"), statement.part("predicate")
+    if kind.startswith("https://slsa.dev/provenance/v0."):
+        report = _read_old_provenance(predicate)
+    elif kind.startswith("https://slsa.dev/provenance/"):
+        report = _read_provenance(predicate)
+    elif kind.startswith("https://in-toto.io/attestation/test-result/"):
+        report = _read_test_result(predicate)
+    elif kind.startswith("https://slsa.dev/verification_summary/"):
+        report = _read_summary(predicate)
+    else:
+        scanned = predicate.part("scanner")  # cosign's own form wraps the scanner's
+        report = read_form(scanned.part("result") if "result" in scanned else predicate)
+    subjects = [_read_subject(subject.part("digest")) for subject in statement.parts("subject")]
+    return replace(report, about=frozenset[str]().union(*subjects) or report.about)
+
+
+def _read_subject(digests: JsonPart) -> frozenset[str]:
+    known = (read_digest(algorithm, digests.text(algorithm)) for algorithm in digests.fields)
+    return frozenset[str]().union(*known) or frozenset({OTHER_DIGEST})
+
+
+def _read_provenance(predicate: JsonPart) -> EvidenceReport:
+    build = predicate.part("buildDefinition")
+    workflow = build.part("externalParameters").part("workflow")
+    commits = [each.part("digest").text("gitCommit") for each in build.parts("resolvedDependencies")]
+    return _report_provenance(
+        workflow.text("repository"), workflow.text("ref"), next(filter(None, commits), "")
+    )
+
+
+def _read_old_provenance(predicate: JsonPart) -> EvidenceReport:
+    source = predicate.part("invocation").part("configSource")
+    repository, _, ref = source.text("uri").removeprefix("git+").partition("@")
+    return _report_provenance(repository, ref, source.part("digest").text("sha1"))
+
+
+def _report_provenance(repository: str, ref: str, commit: str) -> EvidenceReport:
+    repository = repository.removeprefix("https://") or "an unnamed repository"
+    text = f"it says: built from {repository} at {describe_ref(ref)}" + (f" ({commit[:8]})" if commit else "")
+    return EvidenceReport(topic=Topic.PROVENANCE, text=text, count=1)
+
+
+def describe_ref(ref: str) -> str:
+    """Say whether it is a tag or a branch: a branch can have the name of a release's tag."""
+    for beginning, kind in (("refs/tags/", "tag"), ("refs/heads/", "branch")):
+        if ref.startswith(beginning):
+            return f"{kind} {ref.removeprefix(beginning)}"
+    return ref or "an unnamed version"
+
+
+def _read_test_result(predicate: JsonPart) -> EvidenceReport:
+    passed, warned, failed = (
+        len(predicate.values(name)) for name in ("passedTests", "warnedTests", "failedTests")
+    )
+    result = predicate.text("result")
+    text = f"{count_text(passed + warned + failed, 'test')} ran, {failed} failed" + (
+        f", {warned} with a warning" if warned else ""
+    )
+    if result != "PASSED":
+        text += f"; its result is {quoted(result) if result else 'missing'}"
+    return EvidenceReport(
+        topic=Topic.TESTS,
+        text=text,
+        passed=result == "PASSED" and not failed and passed > 0,
+        count=passed + warned + failed,
+        details=tuple(f"failed: {name}" for name in predicate.texts("failedTests")),
+    )
+
+
+def _read_summary(predicate: JsonPart) -> EvidenceReport:
+    result, verifier = predicate.text("verificationResult"), predicate.part("verifier").text("id")
+    return EvidenceReport(
+        topic=Topic.SUMMARY,
+        text=f"{quoted(verifier) if verifier else 'an unnamed verifier'} says {quoted(result)}",
+        passed=result == "PASSED",
+        count=1,
+        made_at=predicate.time("timeVerified"),
+    )

@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Findings about reports.  Anybody can write one, so a pass is the requester's claim, and never a proof."""
+
+from collections.abc import Iterator, Sequence
+from datetime import timedelta
+from typing import Final
+
+from quorumseal.record.findings import Finding
+from quorumseal.record.marks import Mark
+from quorumseal.seams.inspectors import Baseline, Sample
+from quorumseal_addons.inspect.evidence.checks import Artifacts, CheckOutcome, count_tests, judge_check
+from quorumseal_addons.inspect.evidence.pipeline_job import JOB_FILE, PipelineJob
+from quorumseal_addons.inspect.evidence.report import EvidenceFile, Topic, list_jobs, list_reports
+from quorumseal_addons.inspect.findings import claim, warning
+
+_MIN_TESTS_LEFT: Final = 0.75
+"""Of those of the last release: fewer must be explained."""
+_MAX_ZONE_DIFFERENCE: Final = timedelta(days=1)
+"""Many test reports do not name the zone of their time."""
+_WORDS: Final = {
+    Topic.TESTS: ("test report", "The tests passed", "The tests did not pass"),
+    Topic.VULNERABILITIES: (
+        "scan for vulnerabilities",
+        "No severe vulnerability is known",
+        "The scan for vulnerabilities did not pass",
+    ),
+}
+"""By check, which is also the code of its pass: its evidence, its pass and its failure."""
+
+
+def find_claims(
+    sample: Sample, evidence: Sequence[EvidenceFile], earlier: Sequence[EvidenceFile], artifacts: Artifacts
+) -> Iterator[Finding]:
+    """``earlier`` is the evidence of the release before."""
+    if unread := [f"{each.name}: {each.problem}" for each in evidence if each.report is None]:
+        yield warning("evidence-unreadable", "Evidence could not be read, and may be bad news", unread)
+    yield from _judge_checks(sample, evidence, earlier, artifacts)
+    yield from _describe_others(sample, evidence)
+    yield from _describe_jobs(sample, evidence, list_jobs(earlier))
+    if sample.baseline is not None:
+        yield from _compare_tests(sample, sample.baseline, evidence, earlier)
+
+
+def _judge_checks(
+    sample: Sample, evidence: Sequence[EvidenceFile], earlier: Sequence[EvidenceFile], artifacts: Artifacts
+) -> Iterator[Finding]:
+    present, before = ({report.topic for report in list_reports(each)} for each in (evidence, earlier))
+    for check, (report, passed, failed) in _WORDS.items():
+        result = judge_check(check, evidence, artifacts, requester=sample.requester, at=sample.at)
+        quotes = (result.text, *result.details)
+        if result.outcome is CheckOutcome.PASS:
+            yield claim(check.value, f"{passed}, {sample.requester} reports", quotes)
+        elif result.outcome is CheckOutcome.FAIL:
+            yield warning(f"{check}-failed", f"{failed}, {sample.requester} reports", quotes)
+        elif check in present:
+            yield warning(f"{check}-unknown", f"The {report} leaves the outcome open", quotes)
+        elif check in sample.checks or check in before:
+            yield warning(f"{check}-missing", f"No {report} came with it")
+    if Topic.PROVENANCE in before - present:
+        yield warning("provenance-missing", "No provenance came with it")
+
+
+def _describe_others(sample: Sample, evidence: Sequence[EvidenceFile]) -> Iterator[Finding]:
+    """Yield what decides no check."""
+    for file in evidence:
+        for report in list_reports([file]):
+            quotes = [f"{file.name}: {report.text}"]
+            if report.topic is Topic.OTHER:
+                says = "No program read this evidence"
+                yield Finding(code="evidence", mark=Mark.UNKNOWN, says=says, quotes=(file.name,))
+            elif report.topic is Topic.SUMMARY and not report.passed:
+                yield warning(
+                    "report-failed", f"Another check did not pass, {sample.requester} reports", quotes
+                )
+            elif report.topic not in (*_WORDS, Topic.JOB) and not (
+                report.topic is Topic.PROVENANCE and report.is_signed
+            ):
+                yield claim("reports", f"{sample.requester} also reports", quotes)
+
+
+def _compare_tests(
+    sample: Sample, last: Baseline, evidence: Sequence[EvidenceFile], earlier: Sequence[EvidenceFile]
+) -> Iterator[Finding]:
+    known = {each.sha256 for each in last.evidence}
+    reused = {each.name for each in sample.evidence if each.sha256 in known}
+    old = [
+        each.name
+        for each in evidence
+        for report in list_reports([each])
+        if report.topic is Topic.TESTS
+        and (
+            each.name in reused or (report.made_at and report.made_at < last.asked_at - _MAX_ZONE_DIFFERENCE)
+        )
+    ]
+    if old:
+        yield warning("tests-old", f"These tests ran before {last.version} was asked for", old)
+    if unread := [f"{each.name}: {each.problem}" for each in earlier if each.report is None]:
+        yield warning(
+            "baseline-evidence", f"Evidence of {last.version} could not be read, to compare with it", unread
+        )
+    now, before = count_tests(evidence), count_tests(earlier)
+    if 0 < now < before * _MIN_TESTS_LEFT:
+        yield warning(
+            "tests-fewer", f"Clearly fewer tests ran than for {last.version}: {now:,} instead of {before:,}"
+        )
+
+
+def _describe_jobs(
+    sample: Sample, evidence: Sequence[EvidenceFile], before: Sequence[PipelineJob]
+) -> Iterator[Finding]:
+    source = (sample.source or "").partition("@")[0]
+    # A gate counts this file unread, whatever other files say.
+    if any(each.name == JOB_FILE and not list_jobs([each]) for each in evidence):
+        yield warning(
+            "job-unreadable", f"{JOB_FILE} can't be read here, so nothing shows which job will publish it"
+        )
+    for job in list_jobs(evidence):
+        yield _compare_job(job, before, sample.requester, sample.baseline.version if sample.baseline else "")
+        if source and job.repository.lower() != source.lower():  # to forges, both are one name
+            yield warning(
+                "job-repository",
+                f"The policy names {source}, and this job is of another repository",
+                [job.repository],
+            )
+
+
+def _compare_job(job: PipelineJob, before: Sequence[PipelineJob], requester: str, last: str) -> Finding:
+    names = [f"{job.repository} at {job.commit}", f"{job.workflow}, environment {job.environment}"]
+    if not before:
+        unknown = f", and nothing shows what published {last}" if last else ""
+        return warning("new-job", f"This job will publish it, says {requester}{unknown}", names)
+    if _name_workflow(job) in map(_name_workflow, before):
+        return claim("job", f"The workflow that publishes it is that of {last}, says {requester}", names)
+    names.append(f"{last}: {before[0].workflow} at {before[0].commit}")
+    return warning("new-job", f"The workflow that publishes it changed since {last}, says {requester}", names)
+
+
+def _name_workflow(job: PipelineJob) -> tuple[str, str, str]:
+    return job.repository.lower(), job.workflow, job.workflow_digest

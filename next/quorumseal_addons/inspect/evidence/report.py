@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What one file of evidence says, in the few facts that a person needs."""
+
+from collections.abc import Iterable
+from datetime import datetime
+from enum import StrEnum, unique
+from typing import Final
+
+from quorumseal.value import Value
+from quorumseal_addons.inspect.evidence.pipeline_job import PipelineJob
+
+OTHER_DIGEST: Final = "another kind of digest"
+"""Stands in ``about`` for files that a report names only by digests unknown here, such as SHA-1."""
+
+
+@unique
+class Topic(StrEnum):
+    """What a report is about, recognised by its content."""
+
+    TESTS = "tests"
+    VULNERABILITIES = "vulnerabilities"
+    PROVENANCE = "provenance"
+    CONTENTS = "contents"
+    """Which packages are inside."""
+    EXCUSES = "excuses"
+    """Which vulnerabilities do no harm here, and why (VEX)."""
+    FINDINGS = "findings"
+    """What a static analysis found."""
+    SUMMARY = "summary"
+    """The result of other checks, such as a policy engine's."""
+    JOB = "job"
+    """What a release job will run."""
+    OTHER = "other"
+    """A form that this program doesn't know."""
+
+
+class Vulnerability(Value):
+    """A vulnerability that is high or critical, or an excuse for one."""
+
+    names: frozenset[str]
+    """All names of the same vulnerability, such as its CVE and GHSA numbers."""
+    text: str
+    """Where it is and how severe; or why it does no harm."""
+
+
+class EvidenceReport(Value):
+    """What one file of evidence says.  Its texts come from the file: draw them as foreign text."""
+
+    topic: Topic
+    text: str
+    """One line for people."""
+    passed: bool | None = None
+    """What the report alone would mean; None if it decides nothing."""
+    count: int = 0
+    """How many tests, packages or findings it lists.  A scan that lists none may have looked at nothing."""
+    about: frozenset[str] = frozenset()
+    """Digests of the artifacts that the report names: ``sha256:…``, ``sha512:…`` or ``OTHER_DIGEST``."""
+    made_at: datetime | None = None
+    """When it was made; for a scan, when its data was."""
+    details: tuple[str, ...] = ()
+    """For instance the names of failed tests."""
+    severe: tuple[Vulnerability, ...] = ()
+    """High and critical vulnerabilities, those that the scan was told to ignore, too."""
+    excuses: tuple[Vulnerability, ...] = ()
+    """Vulnerabilities that do no harm here, as the file says."""
+    is_signed: bool = False
+    """Whether the file has a signature; only ``provenance.py`` verifies one."""
+    packages_with_scripts: frozenset[str] = frozenset()
+    """Packages that run a command when they are installed, as a lock file says."""
+    job: PipelineJob | None = None
+    """The job that will publish the release, as its requester says."""
+    others: tuple["EvidenceReport", ...] = ()
+    """What else the same file says: one file can have several attestations."""
+
+
+class EvidenceFile(Value):
+    """Evidence that a request names, as far as this machine could read it."""
+
+    name: str
+    report: EvidenceReport | None = None
+    """None if the file was not to be had, or could not be read."""
+    problem: str = ""
+    """Why there is no report."""
+
+
+def list_reports(evidence: Iterable[EvidenceFile]) -> list[EvidenceReport]:
+    return [report for each in evidence if each.report for report in (each.report, *each.report.others)]
+
+
+def list_jobs(evidence: Iterable[EvidenceFile]) -> list[PipelineJob]:
+    return [report.job for report in list_reports(evidence) if report.job]

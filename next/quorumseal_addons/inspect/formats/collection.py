@@ -1,0 +1,148 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Collects what is inside an artifact while it is read."""
+
+import hashlib
+import re
+from collections.abc import Iterable
+from typing import Final
+
+from quorumseal_addons.inspect.contents.inventory import ContainedFile, Format
+from quorumseal_addons.inspect.formats.deciding_files import decides_what_runs
+from quorumseal_addons.inspect.formats.source_code import MAX_ADDRESSES, CodeFacts, is_code, is_test
+from quorumseal_addons.inspect.formats.unpacking import Budget, UnreadableError
+
+_HEAD_BYTES: Final = 80
+_ROOT: Final = re.compile(r"/|\\|[A-Za-z]:(?!:)")
+_PROGRAMS: Final = re.compile(
+    rb"\x7fELF|\0asm|[\xce\xcf]\xfa\xed\xfe|\xfe\xed\xfa[\xce\xcf]|\xca\xfe\xba\xbe\0\0\0[\x01-\x20]"
+    rb"|MZ.{58}|dex\n|BC\xc0\xde|..\r\r\n|!<arch>\n",
+    re.DOTALL,
+)
+"""Machine code and byte code.  A Java class is none: every jar is full of them."""
+
+
+class Collection:
+    """The files that were read so far, by name."""
+
+    def __init__(self, format_: Format, budget: Budget, *, with_git_digests: bool = False) -> None:
+        self.format = format_
+        self.files = dict[str, ContainedFile]()
+        self.texts = dict[str, str]()
+        self.addresses = set[str]()
+        self.abilities = set[str]()
+        self.settings = dict[str, str]()
+        self.outside = set[str]()
+        self.duplicates = set[str]()
+        self.unread = set[str]()
+        self.incomplete = ""
+        self.budget = budget
+        self._with_git_digests = with_git_digests
+
+    @property
+    def in_system(self) -> bool:
+        """Whether names are places on a computer, where links may lead anywhere."""
+        return self.format in (Format.DEBIAN, Format.IMAGE)
+
+    def read_name(self, raw: bytes | str) -> str:
+        """Return a name as a path below the folder of the artifact; empty for that folder, or one outside."""
+        text = raw if isinstance(raw, str) else raw.decode("utf-8", "backslashreplace")
+        self.budget.spend_name(text)
+        parts = [part for part in text.split("/") if part not in ("", ".")]
+        if ".." in parts or (not self.in_system and _is_outside(text)):
+            self.outside.add(text)
+            return ""
+        if "\\" in text and not self.in_system:  # for pip, and on Windows, it ends a folder's name
+            raise UnreadableError("it has a name that installers read differently")
+        return "/".join(parts)
+
+    def add_file(self, name: str, size: int, chunks: Iterable[bytes], *, runs_as_owner: bool = False) -> None:
+        """Read a file, and keep its text if it decides what runs."""
+        self.budget.spend_file()
+        decides = decides_what_runs(name, in_system=self.in_system)
+        keeps_text = decides and self.budget.has_room_for_text(size)
+        digest, text, facts = hashlib.sha256(), b"", CodeFacts(self.abilities)
+        git_digest = None
+        if self._with_git_digests:
+            git_digest = hashlib.sha1(b"blob %d\0" % size, usedforsecurity=False)
+        code, head, read = is_code(name), b"", 0
+        for data in chunks:
+            head = head or data[:_HEAD_BYTES]
+            read += len(data)
+            digest.update(data)
+            if code:
+                facts.learn(data)
+            if git_digest:
+                git_digest.update(data)
+            if keeps_text:
+                text += data
+        if read != size:
+            raise UnreadableError("one of its files has another size than it says")
+        self.add(
+            name,
+            ContainedFile(
+                size=size,
+                digest=digest.hexdigest(),
+                git_digest=git_digest.hexdigest() if git_digest else "",
+                is_program=_PROGRAMS.match(head) is not None,
+                is_set_uid=runs_as_owner,
+                longest_line=facts.longest_line,
+                has_hidden_text=facts.has_hidden_text,
+            ),
+        )
+        if len(self.addresses) < MAX_ADDRESSES and not is_test(name):
+            self.addresses |= facts.addresses
+        if keeps_text:
+            self.texts[name] = text.decode("utf-8", "replace").removeprefix("\ufeff")  # as npm does
+        elif decides:
+            self.unread.add(name)
+
+    def add_link(self, name: str, target: str) -> None:
+        """Add a symbolic link, a device or a pipe."""
+        self.budget.spend_file()
+        self.check_link(name, target)
+        self.add(name, ContainedFile(size=0, digest=hashlib.sha256(target.encode()).hexdigest(), link=target))
+        if name.startswith("DEBIAN/") if self.in_system else decides_what_runs(name, in_system=False):
+            self.unread.add(name)  # an installer follows it, to a file whose text was not kept
+
+    def check_link(self, name: str, target: str) -> None:
+        self.budget.spend_name(target)
+        if not self.in_system and _leaves_folder(name, target):
+            self.outside.add(f"{name} → {target}")
+
+    def add_same_file(self, name: str, target: str) -> None:
+        """Add a hard link: a second name of an earlier file."""
+        self.budget.spend_file()
+        if target not in self.files:
+            self.add_link(name, f"/{target}")  # to a file of a layer below, or to one of the computer
+            return
+        self.add(name, self.files[target])
+        if target in self.texts:
+            self.texts[name] = self.texts[target]
+        elif decides_what_runs(name, in_system=self.in_system):
+            self.unread.add(name)
+
+    def add(self, name: str, file: ContainedFile) -> None:
+        """Add a file; the last one of a name counts, as for every installer that takes such archives."""
+        if name in self.files:
+            self.duplicates.add(name)
+            self.remove(name)
+        self.files[name] = file
+
+    def remove(self, name: str) -> None:
+        self.files.pop(name, None)
+        self.texts.pop(name, None)
+        self.unread.discard(name)
+
+
+def _is_outside(name: str) -> bool:
+    """Whether a name leaves the folder, on Windows too."""
+    return ".." in name.split("\\") or _ROOT.match(name) is not None
+
+
+def _leaves_folder(name: str, target: str) -> bool:
+    depth = name.count("/")
+    for part in target.split("/"):
+        depth += {"..": -1, "": 0, ".": 0}.get(part, 1)
+        if depth < 0:
+            return True
+    return target.startswith("/")

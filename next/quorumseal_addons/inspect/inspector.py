@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The child process that a review asks: a ``Sample`` on its input, an ``Inspection`` on its output."""
+
+import gc
+import json
+import os
+import sys
+import time
+
+from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.record.findings import Finding, arrange_findings
+from quorumseal.seams.inspectors import MAX_INSPECTION_SECONDS, Inspection, Sample
+from quorumseal_addons.inspect.contents.release import compare_release
+from quorumseal_addons.inspect.evidence.judgement import judge_evidence
+from quorumseal_addons.inspect.findings import alarm, merge_findings
+
+
+def examine(sample: Sample, *, seconds: float = 0.75 * MAX_INSPECTION_SECONDS) -> Inspection:
+    """Answer in time, whatever happens: silence would be calmer than an alarm."""
+    began = time.monotonic()
+    judged = judge_evidence(sample, until=began + seconds / 2)
+    findings: list[Finding] = [*judged.findings]
+    try:
+        findings.extend(compare_release(sample, judged.packages_with_scripts, until=began + seconds))
+    except Exception as error:  # an attacker may think of more than this program does
+        findings.append(alarm("not-compared", "Looking into the files failed", [type(error).__name__]))
+    return Inspection(
+        findings=arrange_findings(merge_findings(findings)), checks=judged.passed, failed=judged.failed
+    )
+
+
+def main() -> None:
+    gc.disable()  # it would search millions of values again and again, and these have no cycles
+    sample = Sample.read(Fields(json.load(sys.stdin.buffer)))
+    sys.stdout.buffer.write(canonical_json(examine(sample).to_json()))
+    sys.stdout.buffer.flush()
+    os._exit(0)  # freeing everything would take as long as the work
+
+
+if __name__ == "__main__":
+    main()

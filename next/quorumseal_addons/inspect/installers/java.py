@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What Java runs by itself out of a jar, and which other jars it brings along."""
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from quorumseal_addons.inspect.contents.inventory import Inventory
+from quorumseal_addons.inspect.installers.autostart import AS_PLUGIN, Autostart
+
+_AGENTS: Final = ("Premain-Class", "Agent-Class", "Launcher-Agent-Class")
+_PROCESSOR: Final = "javax.annotation.processing.Processor"
+_MAX_DEPENDENCY_CHARS: Final = 2_000
+_JAR: Final = re.compile(r"(?:.*/)?([^/]+?)(?:-\d[^/]*)?\.[jwe]ar")
+
+
+def _manifest(inventory: Inventory) -> dict[str, str]:
+    """Return the manifest's fields; Java takes upper for lower case in their names, and in its own."""
+    texts = (text for path, text in inventory.texts.items() if path.upper() == "META-INF/MANIFEST.MF")
+    text = re.sub(r"(?:\r\n|\r|\n) ", "", next(texts, ""))  # long lines are folded
+    lines = (line.partition(":") for line in text.splitlines())
+    return {name.strip().lower(): value.strip() for name, _, value in lines}
+
+
+def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
+    manifest = _manifest(inventory)
+    for name in _AGENTS:
+        if command := manifest.get(name.lower()):
+            yield Autostart(place=name, when="inside other programs, as their agent", command=command)
+    if command := manifest.get("main-class"):
+        yield Autostart(place="Main-Class", when="when the jar is started", command=command)
+    for path, text in inventory.texts.items():
+        if not path.startswith(("META-INF/services/", "META-INF/spring")):
+            continue
+        service = path.removeprefix("META-INF/").removeprefix("services/")
+        is_processor = service == _PROCESSOR
+        for line in text.splitlines():
+            if name := line.partition("#")[0].strip(" \t,\\"):
+                when = "inside the compiler of programs that use it" if is_processor else AS_PLUGIN
+                yield Autostart(place=f"{service}: {name}", when=when, is_on_request=not is_processor)
+
+
+def find_needed_packages(inventory: Inventory) -> dict[str, str]:
+    """Return the packages that the jar needs, names on its class path, and the jars inside it."""
+    needed = dict.fromkeys(_manifest(inventory).get("class-path", "").split(), "")
+    for path in inventory.files:
+        if path.endswith("ar") and (found := _JAR.fullmatch(path)):
+            needed[found[1]] = f"({path})"
+    for path, text in inventory.texts.items():
+        for part in text.split("<dependency>")[1:] if path.endswith("/pom.xml") else ():
+            block = part.partition("</dependency>")[0][:_MAX_DEPENDENCY_CHARS]
+            group, artifact = (re.search(rf"<{tag}>([^<]+)<", block) for tag in ("groupId", "artifactId"))
+            if group and artifact and not re.search(r"<scope>\s*test|<optional>\s*true", block):
+                needed[f"{group[1].strip()}:{artifact[1].strip()}"] = ""
+    return needed

@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Files that a Linux system runs or obeys by itself, by the folder in which it looks for them."""
+
+import re
+from collections.abc import Mapping
+from typing import Final
+
+
+def _compile(places: Mapping[str, str]) -> dict[str, re.Pattern[str]]:
+    return {when: re.compile(pattern, re.VERBOSE) for when, pattern in places.items()}
+
+
+ON_REQUEST: Final = "as a service of the computer"
+_IN_CONTAINERS: Final = _compile(
+    {
+        "inside every program that starts": r"etc/ld\.so\.(preload|conf(\.d/.+)?)$",
+        "whenever Python starts": r"""
+            (.*/)?(dist|site)-packages/([^/]+\.(pth|start)|(site|user)customize(/__init__)?\.[^/]+)$""",
+        "whenever a person starts a shell": r"""
+            etc/(profile$|profile\.d/|environment$|bash\.?bashrc$|bash_completion\.d/|zsh|csh|fish/)
+            | usr/share/fish/vendor_conf\.d/
+            | (root|home/[^/]+)/\.(bash|profile|zsh)""",
+        "at set times, as administrator": r"etc/(cron|anacron) | var/spool/(cron|at)/",
+        "to decide who gets in": r"""
+            etc/(sudoers|pam\.(d/|conf)|ssh/|security/|polkit-1/|doas\.conf|nsswitch\.conf$|passwd$|shadow$)
+            | usr/(share|lib)/(pam-configs|polkit-1/(rules\.d|actions)|sudo)/
+            | (.*/)?\.ssh/(authorized_keys|rc|config) | (usr/)?lib/([^/]+/)?security/pam_""",
+        "to decide which servers it trusts": r"""
+            usr/local/share/ca-certificates/ | etc/(pki/ca-trust/source|ca-certificates/update\.d)/""",
+        "inside tools that people start": r"""
+            etc/(gitconfig$|emacs/site-start\.d/|vim/|gdb/) | usr/share/vim/vimfiles/plugin/""",
+    }
+)
+_ON_COMPUTERS: Final = _compile(
+    {
+        "when the computer starts": r"""
+            etc/(init\.d/|rc\.local$|rc[\dS]?\.d/|inittab$|modules-load\.d/|grub\.d/)
+            | (etc|run|(usr/)?lib)/systemd/(system|user)/[^/]+\.(wants|requires|d)/
+            | (etc|run|(usr/)?lib)/systemd/[^/]+-(generators|sleep|shutdown|preset)/
+            | etc/acpi/ | (etc/pm|usr/lib/pm-utils)/(sleep|power)\.d/
+            | (etc|usr/lib)/(tmpfiles|sysctl|binfmt|sysusers)\.d/
+            | (etc|(usr/)?lib|usr/share)/(modprobe\.d|initramfs-tools|kernel|dracut)/""",
+        ON_REQUEST: r"""
+            (etc|run|(usr/)?lib)/systemd/(system|user)/[^/]+\.(service|timer|socket|path)$
+            | usr/share/dbus-1/(system-)?services/""",
+        "when a person logs in": r"""
+            etc/(update-motd\.d/|skel/) | (etc|usr/lib)/environment\.d/
+            | etc/xdg/autostart/ | etc/X11/Xsession | usr/share/(gdm/)?autostart/
+            | (root|home/[^/]+)/\.config/autostart/""",
+        "when a device is connected": r"(etc|(usr/)?lib)/udev/rules\.d/",
+        "when the network changes": r"""
+            etc/(network/i|dhcp/.*hooks|ppp/ip-|resolvconf/) | (etc|usr/lib)/NetworkManager/dispatcher\.d/""",
+        "whenever packages are installed": r"""
+            etc/(apt/|needrestart/|dpkg/dpkg\.cfg|yum|dnf) | usr/share/(keyrings|libalpm)/""",
+        "whenever logs are rotated, as administrator": r"etc/logrotate\.d/",
+    }
+)
+
+_PLACES: Final = _IN_CONTAINERS | _ON_COMPUTERS
+_ANY_PLACE: Final = re.compile("|".join(f"(?:{each.pattern})" for each in _PLACES.values()), re.VERBOSE)
+"""Most files are in none: one search is faster than one for each."""
+
+
+def find_start_time(name: str, *, in_container: bool = False) -> str:
+    """Return when a system acts on the file of this name by itself; empty if it does not."""
+    if not _ANY_PLACE.match(name):
+        return ""
+    places = _IN_CONTAINERS if in_container else _PLACES
+    return next((when for when, pattern in places.items() if pattern.match(name)), "")

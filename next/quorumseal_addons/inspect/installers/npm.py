@@ -1,0 +1,160 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What npm runs and fetches when it installs a package, and what editors start of an extension."""
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from posixpath import normpath
+from typing import Final
+
+from quorumseal_addons.inspect.contents.inventory import Inventory
+from quorumseal_addons.inspect.installers.autostart import (
+    AT_INSTALLATION,
+    Autostart,
+    as_object,
+    read_object,
+)
+
+_MANIFEST: Final = re.compile(r"((?:.*/)?node_modules/(?:@[^/]+/)?[^/]+/|)package\.json")
+_INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")
+_NEEDED: Final = ("peerDependencies", "dependencies", "optionalDependencies")
+_ALIAS: Final = re.compile(r"npm:(@?[^@]++)@?(.*)", re.DOTALL)
+
+
+def _manifests(inventory: Inventory) -> Iterator[tuple[str, dict[str, object]]]:
+    """Yield the folder and manifest of the package, and of each package bundled with it."""
+    for name, text in inventory.texts.items():
+        if found := _MANIFEST.fullmatch(name):
+            yield found[1], read_object(text)
+
+
+def find_unreadable_manifests(inventory: Inventory) -> tuple[str, ...]:
+    """Return those that are no objects, or list packages otherwise than by name: npm makes names up."""
+    return tuple(
+        f"{folder}package.json"
+        for folder, manifest in _manifests(inventory)
+        if not manifest or any(manifest.get(part) and not as_object(manifest[part]) for part in _NEEDED)
+    )
+
+
+def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
+    for folder, manifest in _manifests(inventory):
+        scripts = as_object(manifest.get("scripts"))
+        for name in _INSTALL_SCRIPTS:
+            if command := scripts.get(name):
+                others = "\n".join(_find_called_scripts(str(command), scripts))
+                yield Autostart(
+                    place=folder + name, when=AT_INSTALLATION, command=str(command), script=others
+                )
+        if f"{folder}binding.gyp" in inventory.files:
+            is_called = scripts.get("preinstall") or scripts.get("install")  # an empty one calls nothing
+            yield Autostart(
+                place=f"{folder}binding.gyp",
+                when=AT_INSTALLATION,
+                command="" if is_called else "node-gyp rebuild",
+                script=inventory.texts.get(f"{folder}binding.gyp", ""),  # it can have commands of its own
+            )
+    extension = read_object(inventory.texts.get("extension/package.json", "{}"))
+    events = extension.get("activationEvents")
+    for event in events if isinstance(events, list) else ():
+        if event in ("*", "onStartupFinished"):
+            yield Autostart(
+                place=event, when="whenever the editor starts", command=str(extension.get("main"))
+            )
+
+
+def find_parts(inventory: Inventory) -> set[str]:
+    """Return the packages that carry this one's programs: in one scope, each in exactly its version.
+
+    An attacker who can publish there could change those that it already needs.
+    """
+    manifest = read_object(inventory.texts.get("package.json", "{}"))
+    parts = as_object(manifest.get("optionalDependencies")).items()
+    return {name for name, version in parts if name.startswith("@") and version == manifest.get("version")}
+
+
+def _find_called_scripts(command: str, scripts: Mapping[str, object]) -> Iterator[str]:
+    """Yield the scripts that a command runs, as in ``npm run build``; all of them for ``run-s build:*``."""
+    waiting, called = [command], set[str]()
+    while waiting:
+        for word in set(re.findall(r"[\w:.*-]+", waiting.pop())):
+            takes_all = ":*" in word and len(called) < len(scripts)
+            for name in list(scripts) if takes_all else (word, f"pre{word}", f"post{word}"):
+                if name in scripts and name not in called:
+                    called.add(name)
+                    waiting.append(str(scripts[name]))
+                    yield str(scripts[name])
+
+
+def list_needed_packages(inventory: Inventory) -> Iterator[tuple[str, str]]:
+    """Yield the packages that npm fetches or unpacks with this one, and which version or address."""
+    registry = find_registry(inventory)
+    locked = list(_list_locked(inventory))
+    yield from ((name, "") for name, address in locked if address in ("", registry))
+    for folder, manifest in _manifests(inventory):
+        if folder:
+            yield folder.rpartition("node_modules/")[2].rstrip("/"), "(bundled)"
+            continue
+        peers = as_object(manifest.get("peerDependenciesMeta")).items()
+        optional = {name for name, meta in peers if as_object(meta).get("optional")}
+        for part in _NEEDED:  # npm takes the last
+            for name, version in as_object(manifest.get(part)).items():
+                alias = _ALIAS.fullmatch(str(version))
+                if part != "peerDependencies" or name not in optional:
+                    yield (alias[1], f"{alias[2]} as {name}") if alias else (name, str(version))
+    yield from ((name, address) for name, address in locked if address not in ("", registry))
+
+
+def find_registry(inventory: Inventory) -> str:
+    """Return from where npm fetches most packages that the lock file names; nothing without one."""
+    registries = Counter(address for _, address in _list_locked(inventory) if address.endswith("/"))
+    return max(registries, key=registries.__getitem__, default="")
+
+
+def _list_locked(inventory: Inventory) -> Iterator[tuple[str, str]]:
+    """Yield each package of the lock file that npm obeys, with its registry, or else its whole address."""
+    waiting = [read_object(inventory.texts.get("npm-shrinkwrap.json", "{}"))]
+    while waiting:
+        lock = waiting.pop()
+        for part in ("packages", "dependencies"):  # the second in its first form, which nests them
+            for path, entry in as_object(lock.get(part)).items():
+                if not path or not isinstance(entry, dict) or entry.get("dev"):
+                    continue
+                waiting.append(entry)
+                name = str(entry.get("name", path.rpartition("node_modules/")[2]))
+                address = str(entry.get("resolved", ""))
+                registry, found, file = address.rpartition(f"{name}/-/")
+                yield name, registry if found and "/" not in file else address
+
+
+def find_first_files(inventory: Inventory) -> set[str]:
+    """Return the files that run when a program loads the package, as Node.js finds them, or its commands."""
+    manifest = read_object(inventory.texts.get("package.json", "{}"))
+    exported = manifest.get("exports")
+    parts = [manifest.get(name) for name in ("main", "module", "browser")]
+    parts += [as_object(exported).get(".", exported), [*as_object(manifest.get("bin")).values()]]
+    found = set[str]()
+    while parts:
+        part = parts.pop()
+        if isinstance(part, dict):
+            parts += [each for name, each in part.items() if not str(name).startswith(("./", "types"))]
+        elif isinstance(part, list):
+            parts += part
+        elif isinstance(part, str):
+            path = normpath(part).strip("/")
+            names = (path, f"{path}.js", f"{path}.node", f"{path}/index.js", f"{path}/index.node")
+            found.update([name for name in names if name in inventory.files][:1])
+    return found
+
+
+def find_commands(inventory: Inventory) -> set[str]:
+    """Return the names of commands that npm puts on the search path."""
+    manifest = read_object(inventory.texts.get("package.json", "{}"))
+    commands = manifest.get("bin")
+    if isinstance(commands, str):
+        return {str(manifest.get("name", "")).rpartition("/")[2]}
+    folder = as_object(manifest.get("directories")).get("bin")
+    if commands or not isinstance(folder, str):
+        return set(as_object(commands))
+    inside = normpath(folder).strip("./") + "/"
+    return {name.rpartition("/")[2] for name in inventory.files if name.startswith(inside)}

@@ -1,0 +1,98 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Small artifacts of every format, honest and hostile."""
+
+import gzip
+import hashlib
+import io
+import json
+import tarfile
+import zipfile
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+MANIFEST = '{"name": "widget"}'
+
+
+def entry(
+    name: str,
+    data: bytes | str = b"",
+    *,
+    kind: bytes = tarfile.REGTYPE,
+    link: str = "",
+    mode: int = 0o644,
+    size: int | None = None,
+    pax: Mapping[str, str] | None = None,
+) -> bytes:
+    """Return a header of a tar and its data; ``size`` is what the header says."""
+    data = data.encode() if isinstance(data, str) else data
+    info = tarfile.TarInfo(name)
+    info.size, info.type, info.linkname, info.mode = len(data) if size is None else size, kind, link, mode
+    info.pax_headers = dict(pax or {})
+    header = info.tobuf(tarfile.PAX_FORMAT if pax else tarfile.GNU_FORMAT)
+    return header + data + bytes(-len(data) % 512)
+
+
+def tar(*entries: bytes) -> bytes:
+    return b"".join(entries) + bytes(1024)
+
+
+def with_checksum(header: bytes) -> bytes:
+    """Return a header that was changed, with a checksum that fits again."""
+    blank = header[:148] + b" " * 8 + header[156:512]
+    return blank[:148] + b"%06o\0 " % sum(blank) + blank[156:] + header[512:]
+
+
+def with_field(header: bytes, at: int, data: bytes) -> bytes:
+    return with_checksum(header[:at] + data + header[at + len(data) :])
+
+
+def record(key: bytes, value: bytes) -> bytes:
+    """Return one record of a pax header, which begins with its own length."""
+    rest = b" %s=%s\n" % (key, value)
+    return b"%d%s" % (len(rest) + len(str(len(rest) + len(str(len(rest))))), rest)
+
+
+def tgz(*entries: bytes) -> bytes:
+    return gzip.compress(tar(*entries), 1, mtime=0)
+
+
+def zipped(files: Mapping[str, bytes | str] | Sequence[tuple[str, bytes | str]], **options: Any) -> bytes:
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w", zipfile.ZIP_DEFLATED, **options) as archive:
+        for name, data in files.items() if isinstance(files, Mapping) else files:
+            archive.writestr(zipfile.ZipInfo(name), data, zipfile.ZIP_DEFLATED)
+    return packed.getvalue()
+
+
+def deb(*parts: tuple[str, bytes]) -> bytes:
+    """Return an ar archive with these parts after the first one of every .deb."""
+    packed = b"!<arch>\n"
+    for name, data in (("debian-binary", b"2.0\n"), *parts):
+        packed += f"{name:16}{0:<12}{0:<6}{0:<6}{100644:<8}{len(data):<10}`\n".encode() + data
+        packed += b"\n" * (len(data) % 2)
+    return packed
+
+
+def image(*layers: bytes, saved_by_docker: bool = False, **config: Any) -> bytes:
+    """Return a container image, in the OCI layout or as older versions of Docker save it."""
+    blobs: dict[str, bytes] = {}
+
+    def add(data: bytes) -> dict[str, object]:
+        digest = hashlib.sha256(data).hexdigest()
+        blobs[f"blobs/sha256/{digest}"] = data
+        return {"digest": f"sha256:{digest}", "size": len(data)}
+
+    settings = json.dumps({"config": config}).encode()
+    if saved_by_docker:
+        names = [f"{number:064x}/layer.tar" for number, _ in enumerate(layers)]
+        manifest = json.dumps([{"Config": f"{0:064x}.json", "Layers": names}]).encode()
+        files = dict(zip(names, layers, strict=True))
+        return tar(
+            *(
+                entry(*each)
+                for each in ({f"{0:064x}.json": settings, "manifest.json": manifest} | files).items()
+            )
+        )
+    document = {"config": add(settings), "layers": [add(gzip.compress(layer)) for layer in layers]}
+    index = {"manifests": [add(json.dumps(document).encode())]}
+    return tar(*(entry(*each) for each in blobs.items()), entry("index.json", json.dumps(index)))
