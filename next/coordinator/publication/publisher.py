@@ -63,6 +63,11 @@ class Publisher:
         for delivery in self._deliveries:
             delivery.bring_beside(release)
 
+    def has_published(self, request: str) -> bool:
+        with suppress(Refusal):
+            return len(self.get_published(request).places) == len(self._deliveries)
+        return False
+
     def get_published(self, request: str | None) -> Published:
         """Return the bundle of a witnessed ceremony with the status file; for None, the status file alone."""
         head, status = self._statuses.find_status()

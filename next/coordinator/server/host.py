@@ -25,6 +25,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.history import History, Logged
+from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state import LogState
 from quorumseal.seams.calls import CallHandler
 from quorumseal.wire.link import Published
@@ -96,6 +97,13 @@ class CoordinatorHost:
 
     def renew_status(self, max_age: timedelta) -> None:
         self._writer.run(lambda batch: batch.step.renew_status(max_age)).result()
+
+    def has_published(self, request: str) -> bool:
+        return self._publisher.has_published(request)
+
+    def proposals(self) -> Sequence[Proposal]:
+        with self._writer.storage.reading() as transaction:
+            return [each.proposal for each in load_papers(transaction).proposals.values()]
 
     def recall(self, add_on: str, name: str) -> bytes | None:
         return self._shelf.recall(add_on, name)

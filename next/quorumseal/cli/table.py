@@ -103,6 +103,7 @@ INSPECTORS: Final[tuple[str, ...]] = ("quorumseal_addons.inspect.inspector",)
 AGENT_SERVICES: Final[tuple[str, ...]] = ()
 COORDINATOR_SERVICES: Final[tuple[str, ...]] = (
     f"{_RELEASE_KEY}.service",
+    "quorumseal_addons.notifications.service",
     "quorumseal_addons.pages.service",
 )
 PASSKEY_INVITERS: Final[tuple[str, ...]] = ()

@@ -86,18 +86,18 @@ def add_span(start: datetime, span: Span, calendar: Calendar, zone: tzinfo) -> d
         return start + span
     today = start.astimezone(zone).date()
     if span.in_days:
-        _, ends = next(islice(_shifts(calendar, zone, today + timedelta(days=1)), span.count - 1, None))
+        _, ends = next(islice(shifts(calendar, zone, today + timedelta(days=1)), span.count - 1, None))
         return ends
-    left, shifts = timedelta(hours=span.count), _shifts(calendar, zone, today)
+    left, coming = timedelta(hours=span.count), shifts(calendar, zone, today)
     while True:
-        starts, ends = next(shifts)
+        starts, ends = next(coming)
         starts = min(max(starts, start), ends)
         if left <= ends - starts:
             return starts + left
         left -= ends - starts
 
 
-def _shifts(calendar: Calendar, zone: tzinfo, first: date) -> Iterator[tuple[datetime, datetime]]:
+def shifts(calendar: Calendar, zone: tzinfo, first: date) -> Iterator[tuple[datetime, datetime]]:
     """Yield when work starts and ends on each working day, for a year; then refuse."""
     for offset in range(MAX_SPAN_DAYS):
         day = first + timedelta(days=offset)

@@ -10,6 +10,7 @@ from datetime import datetime, timedelta
 from typing import Final, Protocol
 
 from quorumseal.rules.history import Logged
+from quorumseal.rules.proposals import Proposal
 from quorumseal.seams.calls import CallHandler
 from quorumseal.seams.host import Host, reporting
 from quorumseal.wire.link import Published
@@ -36,6 +37,12 @@ class OutletHost(Host, Protocol):
 
     def renew_status(self, max_age: timedelta) -> None:
         """Give the witnesses a new status entry to cosign, unless the last one is younger."""
+
+    def has_published(self, request: str) -> bool:
+        """Whether a bundle can be fetched, and lies in every place that the settings name."""
+
+    def proposals(self) -> Sequence[Proposal]:
+        """Return those that wait for signatures, or for their turn."""
 
     def recall(self, add_on: str, name: str) -> bytes | None:
         """Return what an add-on has kept in the database."""

@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What there is to say about the policy: it is new, it will expire, or the root must sign the next."""
+
+from collections.abc import Iterator, Sequence
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.rules import labels
+from quorumseal.rules.blocks import keys_of
+from quorumseal.rules.history import History
+from quorumseal.rules.policies import LoggedPolicy
+from quorumseal.rules.proposals import Proposal, awaited_signers
+from quorumseal.rules.state import LogState
+from quorumseal.terminal.times import day_text, time_text
+from quorumseal.terminal.words import names_text
+from quorumseal_addons.notifications.notification import Notification, everybody, members
+from quorumseal_addons.notifications.reminders import in_working_time
+
+WARNING_DAYS: Final = (60, 30, 7, 1)
+"""So long before a policy expires."""
+
+
+def draw_policy_news(
+    state: LogState, history: History, proposals: Sequence[Proposal], *, at: datetime
+) -> Iterator[Notification]:
+    yield from _draw_blocks(state, history)
+    yield from _draw_adoption(state, history)
+    yield from (
+        _ask_root(each, state, at) for each in proposals if each.policy.history == state.policy.lineage
+    )
+    yield from _draw_expiry(state, at)
+
+
+def _draw_blocks(state: LogState, history: History) -> Iterator[Notification]:
+    for logged in history.find(labels.BLOCKS, newest=1) if state.blocked else ():
+        for name in sorted(members(state) | {each.name for each in state.policy.signers}):
+            if blocked := keys_of(name, state.policy, state.root) & state.blocked:
+                yield Notification(
+                    kind="key-blocked",
+                    about=" ".join(sorted(blocked)),
+                    at=logged.entry.at,
+                    to=everybody(state),
+                    subject=f"A key of {name} is blocked",
+                    paragraphs=("Its approvals of open requests do not count. The root must replace it.",),
+                    command="quorumseal policy show",
+                )
+
+
+def _draw_adoption(state: LogState, history: History) -> Iterator[Notification]:
+    *earlier, newest = history.find(labels.POLICIES, newest=2)
+    for before in earlier:
+        old = LoggedPolicy.of(before.position, before.entry).policy
+        said = f"The root has signed it. It holds until {day_text(state.policy.expires)}."
+        if old.revoked_keys != state.policy.revoked_keys:
+            said += "\nIt revokes keys. Releases that need one of them may count no more."
+        yield Notification(
+            kind="policy",
+            about=state.policy.digest,
+            at=newest.entry.at,
+            to=everybody(state),
+            subject=f"{state.root.organisation} has a new policy",
+            paragraphs=(said,),
+            command="quorumseal policy show",
+        )
+
+
+def _ask_root(proposal: Proposal, state: LogState, at: datetime) -> Notification:
+    awaited = awaited_signers(proposal, state)
+    return Notification(
+        kind="proposal",
+        about=proposal.policy.digest,
+        at=at,
+        to=frozenset(awaited),
+        subject=f"Decide on a new policy for {state.root.organisation}",
+        paragraphs=(f"A proposal waits for {names_text(awaited, 'or')}. Your agent shows what it changes.",),
+        command="quorumseal policy sign",
+    )
+
+
+def _draw_expiry(state: LogState, at: datetime) -> Iterator[Notification]:
+    end, calendar = state.policy.expires, state.terms.calendar
+    marks = (end - timedelta(days=days) for days in WARNING_DAYS)
+    passed = [each for each in marks if each <= at and in_working_time(each, calendar) <= at]
+    if passed or end <= at:
+        has_ended = end <= at
+        verb = "expired" if has_ended else "expires"
+        yield Notification(
+            kind=f"policy-{verb}",
+            about=state.policy.digest,
+            round="" if has_ended else str(passed[-1]),
+            at=at,
+            to=state.root.persons,
+            subject=f"The policy of {state.root.organisation} {verb} on {day_text(end)}",
+            paragraphs=(f"From {time_text(end)} on, nothing can be released until the root renews it.",),
+            command="quorumseal policy edit --renew",
+        )

@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+"""When people are reminded: at half time, and shortly before the end.  Only what is urgent wakes anybody."""
+
+from collections.abc import Iterable
+from datetime import datetime, timedelta
+from typing import Final
+from zoneinfo import ZoneInfo
+
+from quorumseal.rules.calendar import Calendar, shifts
+
+LAST_CALL: Final = timedelta(hours=2)
+MIN_REMINDER_GAP: Final = timedelta(hours=1)
+
+
+def in_working_time(at: datetime, calendar: Calendar) -> datetime:
+    """Return the instant itself, or else when work starts next."""
+    zone = ZoneInfo(calendar.zone)
+    return next(
+        max(starts, at) for starts, ends in shifts(calendar, zone, at.astimezone(zone).date()) if at < ends
+    )
+
+
+def half_time(start: datetime, end: datetime, calendar: Calendar | None) -> datetime:
+    """Without a calendar, any hour will do."""
+    middle = start + (end - start) / 2
+    return middle if calendar is None else in_working_time(middle, calendar)
+
+
+def reminder_times(start: datetime, end: datetime, calendar: Calendar | None) -> list[datetime]:
+    """The last call comes while people still work, even if the end is on a Sunday."""
+    last = end - LAST_CALL if calendar is None else _last_call(start, end, calendar)
+    times = [start]
+    for each in sorted((half_time(start, end, calendar), last)):
+        if times[-1] + MIN_REMINDER_GAP <= each < end:
+            times.append(each)
+    return times[1:]
+
+
+def newest_of(start: datetime, times: Iterable[datetime], *, at: datetime) -> datetime:
+    """Who has missed several reminders gets only one."""
+    return max([start, *(each for each in times if each <= at)])
+
+
+def _last_call(start: datetime, end: datetime, calendar: Calendar) -> datetime:
+    zone, call = ZoneInfo(calendar.zone), start
+    for starts, ends in shifts(calendar, zone, start.astimezone(zone).date()):
+        if starts + MIN_REMINDER_GAP > end:
+            break
+        call = max(starts, min(ends, end) - LAST_CALL)
+    return call

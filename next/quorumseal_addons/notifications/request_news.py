@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What there is to say about one request: who must decide, that the glass is broken, that it has failed."""
+
+from collections.abc import Iterable, Iterator
+from datetime import datetime
+from typing import Final
+
+from quorumseal.kernel.policy import Action
+from quorumseal.record.record import Record, RequestRecord, Task
+from quorumseal.rules.cases import Case
+from quorumseal.rules.notes import Reminder
+from quorumseal.rules.state import LogState
+from quorumseal.rules.turns import find_passkey_link, who_is_asked
+from quorumseal.terminal.times import time_text
+from quorumseal.terminal.verdict_line import Viewer, awaited_text, request_line
+from quorumseal.terminal.words import names_text
+from quorumseal_addons.notifications.approvals import count_warnings, tell_approvals
+from quorumseal_addons.notifications.notification import Notification, everybody
+from quorumseal_addons.notifications.reminders import half_time, newest_of, reminder_times
+
+_ASKS: Final = {
+    "release": "Decide on {}",
+    "ratification": "Ratify the break-glass of {}",
+    "revocation": "Urgent: decide whether to revoke {}",
+    "hold": "Urgent: decide whether to hold {}",
+    "break-glass": "Break-glass: decide now on {}",
+}
+
+
+class RequestNews:
+    """Of one request in a record."""
+
+    def __init__(self, record: Record, request: RequestRecord, case: Case, state: LogState) -> None:
+        self._record, self._request, self._case, self._state = record, request, case, state
+        self._name, self._asked_at = f"{record.product} {record.version}", case.chain[0].entry.at
+        self._calendar = state.terms.calendar if request.action is Action.RELEASE else None
+
+    def draw(self) -> Iterator[Notification]:
+        request = self._request
+        if request.commits_at is not None:
+            if request.action is Action.BREAK_GLASS:
+                yield from self._draw_veto_window(request.commits_at)
+        elif request.is_open:
+            invited = sorted(who_is_asked(self._case, self._state))
+            yield from (self._ask(each) for each in invited)
+            if request.action is Action.BREAK_GLASS:
+                yield self._alarm(everybody(self._state) - {*invited}, "break-glass", "is asked for")
+            elif request.awaits:
+                yield self._tell_unanswered()
+        elif self._case.ended_at is not None and not self._case.is_committed:
+            yield self._tell_ending(self._case.ended_at)
+
+    def _ask(self, name: str) -> Notification:
+        request, now = self._request, self._record.as_of
+        by_hand = (each.at for each in self._case.declared if isinstance(each.declaration, Reminder))
+        times = (*reminder_times(self._asked_at, request.deadline, self._calendar), *by_hand)
+        roles = names_text((each.role for each in request.seats if name in each.awaits), "or")
+        asks = f"{self._requester()} asks you to decide for {roles}, by {time_text(request.deadline)}."
+        return Notification(
+            kind="decide",
+            about=request.digest,
+            round=f"{newest_of(self._asked_at, times, at=now)} {request.deadline}",
+            at=now,
+            to=frozenset({name}),
+            subject=_ASKS[request.kind].format(self._name) + count_warnings(request),
+            paragraphs=(
+                "\n".join([asks, *tell_approvals(request)]),
+                f"It {awaited_text(request.awaits, request.missing, Viewer())}.",
+            ),
+            command=self._command("review"),
+            phone_links=self._phone_links([name]),
+        )
+
+    def _draw_veto_window(self, end: datetime) -> Iterator[Notification]:
+        steps = (each for each in self._record.next if each.request == self._request.digest)
+        able = frozenset(name for each in steps if each.do is Task.VETO for name in each.who)
+        goes = f"goes out at {time_text(end).rpartition(', ')[2]}"
+        yield self._alarm(
+            able,
+            "veto",
+            f"{goes} unless you veto",
+            "If you agree, do nothing. Else read why, and reject it.",
+        )
+        yield self._alarm(everybody(self._state) - able, "veto", f"{goes} unless somebody vetoes")
+
+    def _alarm(self, to: frozenset[str], kind: str, predicate: str, *advice: str) -> Notification:
+        request, until = self._request, self._case.ceremony.until
+        asks = f"{self._requester()} wants to release {self._name} as an emergency, without the full quorum."
+        lapses = (f"It would count until {time_text(until)}, unless it is ratified.",) if until else ()
+        return Notification(
+            kind=kind,
+            about=request.digest,
+            at=self._record.as_of,
+            to=to,
+            subject=f"Break-glass: {self._name} {predicate}",
+            paragraphs=("\n".join([asks, *tell_approvals(request)]), *advice, *lapses),
+            command=self._command("review"),
+            phone_links=self._phone_links(to),
+        )
+
+    def _tell_unanswered(self) -> Notification:
+        request = self._request
+        waits = awaited_text(request.awaits, request.missing, Viewer())
+        return Notification(
+            kind="unanswered",
+            about=request.digest,
+            at=half_time(self._asked_at, request.deadline, self._calendar),
+            to=frozenset({request.requester}),
+            subject=f"Still open: the {request.kind} of {self._name}",
+            paragraphs=(f"It {waits}, and ends on {time_text(request.deadline)}.",),
+            command=self._command("remind"),
+        )
+
+    def _tell_ending(self, at: datetime) -> Notification:
+        request = self._request
+        _, line = request_line(self._record, request, Viewer())
+        return Notification(
+            kind="ended",
+            about=request.digest,
+            at=at,
+            to=everybody(self._state)
+            if request.action is Action.BREAK_GLASS
+            else frozenset({request.requester}),
+            subject=line.partition(": ")[0],
+            paragraphs=(f"{line}. {self._requester()} had asked for it.",),
+            command=f"quorumseal show {self._case.release}",
+        )
+
+    def _phone_links(self, names: Iterable[str]) -> dict[str, str]:
+        return {name: link for name in names if (link := find_passkey_link(name, self._case, self._state))}
+
+    def _requester(self) -> str:
+        request = self._request
+        return request.requester + (f" (through {request.by_machine})" if request.by_machine else "")
+
+    def _command(self, verb: str) -> str:
+        is_ambiguous = sum(each.is_open for each in self._record.requests) > 1
+        which = f" --request {self._request.digest[7:19]}" if is_ambiguous else ""
+        return f"quorumseal {verb} {self._case.release}{which}"

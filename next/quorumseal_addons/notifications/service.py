@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The coordinator's service."""
+
+import threading
+
+from quorumseal.cli.settings import reading_settings
+from quorumseal.seams.outlets import OutletHost
+
+
+def serve(host: OutletHost, stop: threading.Event) -> None:
+    with reading_settings(host.settings_file, "notifications") as fields:
+        if not fields.names():
+            return
+        from quorumseal_addons.notifications.courier import Courier
+        from quorumseal_addons.notifications.settings import read_settings
+
+        settings = read_settings(fields, host.settings_file.parent)
+    couriers = [
+        threading.Thread(target=Courier(host, settings, name).follow, args=(stop,), name=name, daemon=True)
+        for name in settings.channels
+    ]
+    for courier in couriers:
+        courier.start()
+    for courier in couriers:
+        courier.join()

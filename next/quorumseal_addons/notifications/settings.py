@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``[notifications]`` of ``coordinator.toml``: each table in it is a channel.  Secrets lie in files."""
+
+import re
+from collections.abc import Mapping
+from enum import StrEnum
+from pathlib import Path
+from typing import Final
+from urllib.parse import quote
+
+from quorumseal.cli.files import read_bytes
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.refusal import FormatError
+from quorumseal.seams.http_calls import HttpAddress, HttpClient, read_http_address, tls_context
+from quorumseal.value import Value
+from quorumseal_addons.notifications.mail import ADDRESS, Mail, MailSecurity
+from quorumseal_addons.notifications.notification import MAX_DELIVERY_SECONDS, Channel
+from quorumseal_addons.notifications.webhooks import Slack, Webhook, find_secrets
+
+ADD_ON: Final = "notifications"
+MAX_CHANNELS: Final = 16
+_MAX_SECRET_BYTES: Final = 4096
+_SERVER: Final = re.compile(r"([A-Za-z0-9.-]{1,253}|\[[0-9a-f:.]+\]):([0-9]{1,5})")
+
+
+class ChannelKind(StrEnum):
+    """What a channel leads to."""
+
+    MAIL = "mail"
+    SLACK = "slack"
+    WEBHOOK = "webhook"
+
+
+class NotificationSettings(Value):
+    """The channels by name, and where links lead."""
+
+    channels: Mapping[str, Channel]
+    pages: str | None = None
+
+    def find_page(self, release: str | None) -> str | None:
+        if release is None or self.pages is None:
+            return None
+        product, _, version = release.partition("@")
+        return f"{self.pages}/releases/{product}/{quote(version, safe='')}"
+
+
+def read_settings(fields: Fields, folder: Path) -> NotificationSettings:
+    names = [each for each in fields.names() if each != "pages"]
+    if not 1 <= len(names) <= MAX_CHANNELS:
+        raise FormatError(f"[notifications] needs 1 to {MAX_CHANNELS} channels, such as [notifications.mail]")
+    pages = fields.text("pages").rstrip("/") if "pages" in fields else None
+    if pages is not None:
+        _read_address(pages, fields.path("pages"))
+    channels = {each: _read_channel(fields.object(each), folder) for each in names}
+    return NotificationSettings(channels=channels, pages=pages)
+
+
+def _read_channel(fields: Fields, folder: Path) -> Channel:
+    kind = fields.choice("kind", ChannelKind)
+    try:
+        tls = tls_context(folder / fields.text("authorities")) if "authorities" in fields else None
+    except OSError:  # its text may quote the file
+        raise fields.invalid_field("authorities", "a file with certificates") from None
+    client = HttpClient(seconds=MAX_DELIVERY_SECONDS, tls=tls, use_proxy=True)
+    if kind is ChannelKind.MAIL:
+        return _read_mail(fields, folder, client)
+    only = frozenset(fields.texts("to")) if "to" in fields else None
+    if kind is ChannelKind.SLACK:
+        address = _read_address(_read_secret(fields, "url_file", folder), fields.path("url_file"))
+        return Slack(address=address, only=only, client=client)
+    secrets = find_secrets(_read_secret(fields, "secret_file", folder))
+    if secrets is None:
+        raise fields.invalid_field(
+            "secret_file", "a file with one or two lines: whsec_ and 24 to 64 bytes in base64"
+        )
+    address = _read_address(fields.text("url"), fields.path("url"))
+    return Webhook(address=address, secrets=secrets, only=only, client=client)
+
+
+def _read_mail(fields: Fields, folder: Path, client: HttpClient) -> Mail:
+    server, security = _SERVER.fullmatch(fields.text("server")), fields.choice("security", MailSecurity)
+    if server is None or not 0 < int(server[2]) < 1 << 16:
+        raise fields.invalid_field("server", "HOST:PORT")
+    login = (fields.text("user"), _read_secret(fields, "password_file", folder)) if "user" in fields else None
+    if login and security is MailSecurity.PLAIN:
+        raise fields.invalid_field("security", "starttls or tls where there is a password")
+    if login and not "".join(login).isascii():
+        raise FormatError(f"{fields.path('user')} and its password must be ASCII")
+    people = fields.object("to")
+    return Mail(
+        host=server[1].strip("[]"),
+        port=int(server[2]),
+        security=security,
+        sender=_read_mailbox(fields, "sender"),
+        login=login,
+        mailboxes={each: _read_mailbox(people, each) for each in people.names()},
+        client=client,
+    )
+
+
+def _read_mailbox(fields: Fields, name: str) -> str:
+    if not ADDRESS.fullmatch(text := fields.text(name)):
+        raise fields.invalid_field(name, "one mail address, without a name")
+    return text
+
+
+def _read_address(text: str, where: str) -> HttpAddress:
+    """Never quote it: that of a chat is its secret."""
+    try:
+        return read_http_address(text)
+    except ValueError:
+        raise FormatError(f"{where} must be an address with http or https, and without a user") from None
+
+
+def _read_secret(fields: Fields, name: str, folder: Path) -> str:
+    return read_bytes(str(folder / fields.text(name)), _MAX_SECRET_BYTES).decode(errors="replace").strip()

@@ -1,0 +1,141 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Slack, and webhooks: CloudEvents 1.0, signed as Standard Webhooks says."""
+
+import hmac
+import json
+from base64 import b64decode
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime
+from html import escape
+from typing import Final
+
+from quorumseal.proofs.signatures.encodings import encode_base64
+from quorumseal.proofs.strict_json.values import cut_to_milliseconds, instant_text
+from quorumseal.seams.http_calls import HttpAddress, HttpClient, NoAnswerError
+from quorumseal.terminal.words import names_text
+from quorumseal.value import Value, field
+from quorumseal_addons.notifications.notification import Message, NotTakenError
+
+MAX_SECRETS: Final = 2
+"""While one replaces the other, each signs."""
+_SECRET_PREFIX: Final = "whsec_"  # noqa: S105 - a prefix, no secret
+_SECRET_BYTES: Final = range(24, 65)
+_TOO_MANY_REQUESTS: Final = 429
+
+
+class Slack(Value):
+    """A chat, whose address is its secret.  It gets no button: people decide where their key is."""
+
+    address: HttpAddress
+    only: frozenset[str] | None
+    client: HttpClient
+
+    @property
+    def is_personal(self) -> bool:
+        return self.only is not None and len(self.only) == 1
+
+    def reaches(self, name: str) -> bool:
+        return self.only is None or name in self.only
+
+    def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
+        return [tuple(names)] if names else []
+
+    def deliver(self, message: Message, *, at: datetime) -> None:  # noqa: ARG002 - a chat has its own clock
+        text = f"{message.subject}\nFor {names_text(message.to)}: {message.notification.paragraphs[0]}"
+        marked = [f"<{_escape(message.link)}>"] if message.link else []
+        marked += [f"`{_escape(message.command)}`"] if message.command else []
+        texts = [
+            {"type": "plain_text", "text": _escape(text), "emoji": False},
+            *({"type": "mrkdwn", "text": each, "verbatim": True} for each in marked),
+        ]
+        card = {
+            "text": _escape(message.subject),
+            "mrkdwn": False,
+            "unfurl_links": False,
+            "blocks": [{"type": "section", "text": each} for each in texts],
+        }
+        _post(self.client, self.address, json.dumps(card).encode(), {"Content-Type": "application/json"})
+
+
+class Webhook(Value):
+    """A program, which gets one event for each recipient."""
+
+    address: HttpAddress
+    secrets: tuple[bytes, ...] = field(repr=False)
+    only: frozenset[str] | None
+    client: HttpClient
+
+    @property
+    def is_personal(self) -> bool:
+        return self.only is not None and len(self.only) == 1
+
+    def reaches(self, name: str) -> bool:
+        return self.only is None or name in self.only
+
+    def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
+        return [(each,) for each in names]
+
+    def deliver(self, message: Message, *, at: datetime) -> None:
+        body, timestamp = _write_event(message), str(int(at.timestamp()))
+        macs = (
+            hmac.digest(each, f"{message.id}.{timestamp}.".encode() + body, "sha256") for each in self.secrets
+        )
+        headers = {
+            "Content-Type": "application/cloudevents+json; charset=utf-8",
+            "webhook-id": message.id,
+            "webhook-timestamp": timestamp,
+            "webhook-signature": " ".join(f"v1,{encode_base64(each)}" for each in macs),
+        }
+        _post(self.client, self.address, body, headers)
+
+
+def find_secrets(text: str) -> tuple[bytes, ...] | None:
+    """Return those of a file, if it has nothing else."""
+    lines = text.split()
+    try:
+        keys = tuple(b64decode(each.removeprefix(_SECRET_PREFIX), validate=True) for each in lines)
+    except ValueError:
+        return None
+    are_named = all(each.startswith(_SECRET_PREFIX) for each in lines)
+    are_long = all(len(each) in _SECRET_BYTES for each in keys)
+    return keys if are_named and are_long and 1 <= len(keys) <= MAX_SECRETS else None
+
+
+def _write_event(message: Message) -> bytes:
+    notification = message.notification
+    data = {
+        "recipient": message.to[0],
+        "release": message.release,
+        "headline": message.subject,
+        "text": "\n\n".join(notification.paragraphs),
+        "command": message.command,
+        "link": message.link,
+    }
+    event = {
+        "specversion": "1.0",
+        "id": message.id,
+        "source": f"urn:quorumseal:{message.organisation}",
+        "type": f"dev.quorumseal.{notification.kind}.v1",
+        "subject": message.release or "policy",
+        "time": instant_text(cut_to_milliseconds(notification.at)),
+        "datacontenttype": "application/json",
+        "data": {name: value for name, value in data.items() if value},
+    }
+    return json.dumps(event).encode()
+
+
+def _escape(text: str) -> str:
+    """So that no text becomes a link or a mention."""
+    return escape(text, quote=False)
+
+
+def _post(client: HttpClient, address: HttpAddress, body: bytes, headers: Mapping[str, str]) -> None:
+    """Only the status is read, and no redirect is followed."""
+    try:
+        status = client.call("POST", address, {"User-Agent": "quorumseal", **headers}, body).status
+    except NoAnswerError as error:
+        raise NotTakenError(f"{address.host} gives no answer ({error})", is_down=True) from None
+    if status // 100 != 2:
+        raise NotTakenError(
+            f"{address.host} answers with status {status}", is_down=status == _TOO_MANY_REQUESTS
+        )
