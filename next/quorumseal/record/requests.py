@@ -71,6 +71,9 @@ class RequestRecord(Value):
     lifts: tuple[str, ...]
     lasts: timedelta | None = field(repr=False)
     is_open: bool
+    asked_at: datetime
+    ended_at: datetime | None
+    """Once the log says that it has ended."""
     deadline: datetime
     commits_at: datetime | None
     """The end of its veto window, once that runs."""
@@ -136,6 +139,8 @@ def record_requests(
             lifts=tuple(sorted(request.lifts)),
             lasts=ceremony.rule.lasts if ceremony.rule else None,
             is_open=ending is None,
+            asked_at=case.chain[0].entry.at,
+            ended_at=case.ended_at,
             deadline=min(case.deadline, last_chance(ceremony)),
             commits_at=None if ending else commits_at(case, state),
             ending=ending,

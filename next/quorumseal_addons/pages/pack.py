@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The pages of an audit pack: files without a script, the same bytes on every day and machine."""
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from quorumseal.record.marks import Mark
+from quorumseal.record.record import Record
+from quorumseal.rules.history import History
+from quorumseal.rules.state import LogState
+from quorumseal_addons.pages.rendering import STATIC, PageFrame, render
+from quorumseal_addons.pages.views.notes import AuditNote
+from quorumseal_addons.pages.views.organisation import OrganisationView
+from quorumseal_addons.pages.views.release import ReleaseView
+from quorumseal_addons.pages.views.row import ReleaseRow, row_of
+from quorumseal_addons.pages.views.totals import add_up
+
+
+class PackPages:
+    """Returns names of files with their contents: first of each release, then of the rest."""
+
+    def __init__(self, state: LogState, history: History) -> None:
+        self._state, self._history = state, history
+        self._frame = PageFrame(
+            organisation=state.root.organisation,
+            is_drill=state.terms.drill,
+            at=state.ledger.at,
+            size=None,
+            shows_quotes=True,
+        )
+        self.rows: dict[str, ReleaseRow] = {}
+        """By ``PRODUCT@VERSION``."""
+
+    def draw_release(self, record: Record) -> tuple[str, bytes]:
+        view, row = ReleaseView(record), row_of(record)
+        self.rows[view.name] = row
+        return self._frame.address_of(row), render("release", self._frame, page=view, passkeys={})
+
+    def draw_rest(
+        self,
+        period: str,
+        verdict: tuple[Mark, str],
+        notes: Mapping[str, Sequence[AuditNote]],
+        *,
+        gaps: Sequence[str],
+        limits: Sequence[str],
+    ) -> Iterator[tuple[str, bytes]]:
+        frame, rows = self._frame, sorted(self.rows.values(), key=lambda each: each.at, reverse=True)
+        pages: dict[str, dict[str, object]] = {
+            "audit": {"period": period, "verdict": verdict, "notes": notes, "gaps": gaps, "limits": limits},
+            "releases": {"period": period[0].upper() + period[1:], "rows": rows, "totals": add_up(rows)},
+            "people": {"page": OrganisationView(self._state, self._history)},
+        }
+        for name, values in pages.items():
+            yield frame.address(name), render(name, frame, **values)
+        yield "pages.css", (STATIC / "pages.css").read_bytes()

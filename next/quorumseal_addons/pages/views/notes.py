@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What an auditor wants explained.  A pack brings the audit's own notes; these are the coordinator's word."""
+
+from collections.abc import Callable, Iterable, Iterator
+from datetime import datetime
+from typing import Final
+
+from quorumseal.kernel.policy import Action
+from quorumseal.record.marks import Mark
+from quorumseal.record.record import Record, RequestRecord, Task
+from quorumseal.rules.cases import Ending
+from quorumseal.terminal.words import names_text
+from quorumseal.value import Value
+from quorumseal_addons.pages.views.release import exceptions_of
+from quorumseal_addons.pages.views.row import ReleaseRow, row_of, signers_of
+
+_HEADINGS: Final = ("Break-glass", "Approved despite warnings", "Waivers and lifts", "Approved after a rejection", "Holds and revocations")
+
+
+class AuditNote(Value):
+    """``says`` and ``details`` are our words, ``wrote`` is somebody else's."""
+
+    at: datetime
+    mark: Mark
+    says: str
+    details: tuple[str, ...] = ()
+    wrote: tuple[str, ...] = ()
+    release: ReleaseRow | None = None
+
+
+def note_exceptions(records: Iterable[Record], has: Callable[[datetime], bool]) -> dict[str, list[AuditNote]]:
+    """Return by heading what was out of the ordinary in the requests that were approved in a period."""
+    notes: dict[str, list[AuditNote]] = {each: [] for each in _HEADINGS}
+    for record in records:
+        for request in record.requests:
+            if request.ending is Ending.COMMITTED and request.ended_at and has(request.ended_at):
+                for heading, mark, says, wrote in _exceptions(record, request):
+                    notes[heading].append(
+                        AuditNote(at=request.ended_at, mark=mark, says=says, wrote=wrote, release=row_of(record))
+                    )
+    return notes
+
+
+def _exceptions(record: Record, request: RequestRecord) -> Iterator[tuple[str, Mark, str, tuple[str, ...]]]:
+    by, why = names_text(signers_of(request)), (request.reason,) if request.reason else ()
+    earlier = record.requests[: record.requests.index(request)]
+    if request.action is Action.BREAK_GLASS:
+        owes = any(each.do is Task.REPORT and each.request == request.digest for each in record.next)
+        ratified = "not ratified" if record.verdict.break_glass else "ratified since"
+        says = f"Released by {by}; {ratified}; {'no report yet' if owes else 'reported on'}"
+        yield "Break-glass", Mark.WARNING, says, why
+    if not request.action.releases:
+        verb = "Held" if request.action is Action.HOLD else "Revoked"
+        yield "Holds and revocations", Mark.WARNING, f"{verb} by {by}", why
+    if warned := [each for role in request.seats for each in role.signed if each.despite]:
+        codes = names_text(sorted({code for each in warned for code in each.despite}))
+        says = f"{names_text(each.who for each in warned)} approved the {request.kind} despite {codes}"
+        worst = request.findings[0].finding.mark
+        yield "Approved despite warnings", worst, says, tuple(each.wrote for each in warned if each.wrote)
+    for says in exceptions_of(request):
+        yield "Waivers and lifts", Mark.WARNING, says, why
+    rejected = (each for each in earlier if each.ending is Ending.REJECTED and each.action.releases)
+    if request.action.releases and (noes := sorted({name for each in rejected for name in each.ended_by})):
+        yield "Approved after a rejection", Mark.WARNING, f"{names_text(noes)} had rejected it", why

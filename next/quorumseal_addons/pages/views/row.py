@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One release in a list.  It is small: an audit pack keeps one for each release of its period."""
+
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.kernel.policy import Action
+from quorumseal.record.findings import Finding
+from quorumseal.record.record import Record, RequestRecord, State, Task
+from quorumseal.rules.cases import Ending
+from quorumseal.value import Value
+
+
+class Badge(Value, kw_only=False):
+    """A state in a word, with the name of its symbol."""
+
+    symbol: str
+    word: str
+
+
+_BADGES: Final = {
+    State.WAITING: Badge("waiting", "Waiting"),
+    State.APPROVED: Badge("waiting", "Approved"),
+    State.PUBLISHED: Badge("out", "Published"),
+    State.REJECTED: Badge("ended", "Rejected"),
+    State.EXPIRED: Badge("ended", "Expired"),
+    State.CANCELLED: Badge("ended", "Cancelled"),
+    State.HELD: Badge("stop", "Held"),
+    State.REVOKED: Badge("stop", "Revoked"),
+    State.LAPSED: Badge("stop", "Lapsed"),
+}
+_BREAK_GLASS: Final = Badge("glass", "Break-glass")
+_OWED: Final = {Task.REPORT: "to report", Task.RATIFY: "to ask again", Task.ASK_AGAIN: "to ask again"}
+
+
+class ReleaseRow(Value):
+    """A version belongs to the day of its first approval; without one, to that of its first request."""
+
+    product: str
+    version: str
+    first_request: str
+    badge: Badge
+    worst: Finding | None
+    more_warnings: int
+    signed: tuple[str, ...]
+    needed: int
+    rejected_by: tuple[str, ...]
+    at: datetime
+    took: timedelta | None
+    """From the request to its first approval; None without one."""
+    by_break_glass: bool
+    """Also if it has been ratified since."""
+    is_provisional: bool
+    is_stopped: bool
+    has_ended: bool
+    is_warned: bool
+    has_exception: bool
+
+
+class WaitingRow(Value):
+    """A request that is open, or something else that a release needs of somebody."""
+
+    release: ReleaseRow
+    awaits: tuple[str, ...]
+    task: str
+    """Empty for a decision."""
+    until: datetime | None
+
+
+def badge_of(record: Record) -> Badge:
+    verdict = record.verdict
+    is_alive = verdict.state in (State.WAITING, State.APPROVED, State.PUBLISHED)
+    return _BREAK_GLASS if verdict.break_glass and is_alive else _BADGES[verdict.state]
+
+
+def signers_of(request: RequestRecord) -> tuple[str, ...]:
+    return tuple(sorted(each.who for role in request.seats for each in role.signed))
+
+
+def row_of(record: Record, about: RequestRecord | None = None) -> ReleaseRow:
+    """Findings and approvals are those of the main request, unless another is named."""
+    request, verdict = about or record.request(record.main), record.verdict
+    released = (each for each in record.requests if each.action.releases and each.ending is Ending.COMMITTED)
+    first = next(released, None)
+    found = [each.finding for each in request.findings]
+    warnings = sum(each.is_warning for each in found)
+    stops = about is not None and not request.action.releases
+    return ReleaseRow(
+        product=record.product,
+        version=record.version,
+        first_request=record.requests[0].digest,
+        badge=Badge("stop", request.kind.capitalize()) if stops else badge_of(record),
+        worst=found[0] if found else None,
+        more_warnings=max(warnings - 1, 0),
+        signed=signers_of(request),
+        needed=sum(role.needs for role in request.seats),
+        rejected_by=request.ended_by if request.ending is Ending.REJECTED else (),
+        at=first.ended_at if first and first.ended_at else record.requests[0].asked_at,
+        took=first.ended_at - first.asked_at if first and first.ended_at else None,
+        by_break_glass=first is not None and first.action is Action.BREAK_GLASS,
+        is_provisional=verdict.break_glass,
+        is_stopped=record.is_stopped,
+        has_ended=verdict.state is not State.WAITING,
+        is_warned=warnings > 0,
+        has_exception=bool(request.waivers or request.lifts),
+    )
+
+
+def waiting_rows(record: Record) -> list[WaitingRow]:
+    """Return a row for each open request; without any, one for the most pressing thing that is owed."""
+    rows = []
+    for request in (each for each in record.requests if each.is_open):
+        ends = [request.commits_at or request.deadline]
+        if request.ratifies and record.verdict.until and record.verdict.state is not State.WAITING:
+            ends.append(record.verdict.until)
+        task = "a veto, if any" if request.commits_at else ""
+        rows.append(
+            WaitingRow(release=row_of(record, request), awaits=request.awaits, task=task, until=min(ends))
+        )
+    if rows or not record.next:
+        return rows
+    step = max(record.next, key=lambda each: list(Task).index(each.do))
+    until = None if step.do is Task.REPORT else record.verdict.until
+    task = _OWED.get(step.do, "to witness")
+    return [WaitingRow(release=row_of(record), awaits=step.who, task=task, until=until)]
