@@ -59,9 +59,16 @@ class CoordinatorHost:
             if (head := load_head(transaction)) is None:
                 raise Refusal("coordinator.not_founded")
             self._seen.size = head.state.size
-            yield head.state, transaction
+            outer, self._seen.reading = getattr(self._seen, "reading", None), transaction
+            try:
+                yield head.state, transaction
+            finally:
+                self._seen.reading = outer
 
     def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        """Threads that each held one connection and waited for another could take all that there are."""
+        if (reading := getattr(self._seen, "reading", None)) is not None:
+            return dict(reading.attachments(digests))
         with self._writer.storage.reading() as transaction:
             return transaction.attachments(digests)
 

@@ -15,12 +15,12 @@ from quorumseal.seams.host import open_host
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.words import count_text
-from quorumseal_addons.audit.answers.summary import Summary, summary_json
+from quorumseal_addons.audit.answers.summary import Summary, summary_json, verdict_of
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.examination.comparison import judge_forks
 from quorumseal_addons.audit.examination.period import Period
-from quorumseal_addons.audit.pack import FORKS, Draw, add_size_option, write_pack
-from quorumseal_addons.audit.screens import draw_reach, verdict_of
+from quorumseal_addons.audit.pack import FORKS, PAGES, Draw, add_size_option, write_pack
+from quorumseal_addons.audit.screens import draw_reach
 from quorumseal_addons.audit.source import (
     Source,
     add_against_option,
@@ -32,7 +32,7 @@ from quorumseal_addons.audit.stream import follow_log, write_entries
 
 ABOUT: Final = """\
 Writes an audit pack into a new folder: the whole log and, for the period, what
-people wrote and found, bundles, records, tables and a summary.  Whoever has a
+people wrote and found, bundles, records, tables and pages.  Whoever has a
 trust file can check it offline.  It may name open holes: share it with care.
 
 With --entries or --follow it writes entries as lines of JSON instead."""
@@ -138,5 +138,7 @@ def _draw(screen: Screen, summary: Summary, audit: Audit, folder: str, source: S
         )
     draw_reach(screen, audit, at=datetime.now(UTC))
     screen.line()
+    if (start := Path(folder, PAGES, "index.html")).exists():
+        screen.command("Read it in a browser:", as_word(str(start)))
     own = Source(copy=folder, trust=source.trust, home=source.home, period=Period())
     screen.command("Check it; others add their own --trust:", own.command("check"))

@@ -34,6 +34,7 @@ from quorumseal_addons.audit.answers.release_answers import (
 )
 from quorumseal_addons.audit.answers.rows import AuditRow, write_csv
 from quorumseal_addons.audit.answers.summary import Summary, ask_headed, summarise, summary_json
+from quorumseal_addons.audit.drawn_pages import DrawnPages, find_drawn_pages
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.examination.period import Period
 from quorumseal_addons.audit.examination.scratch import Content
@@ -42,6 +43,7 @@ MANIFEST: Final = "manifest.json"
 CHECKSUMS: Final = "SHA256SUMS"
 LOG: Final = "log.parcel"
 FORKS: Final = "forks.parcel"
+PAGES: Final = "pages"
 MAX_SAMPLE_SIZE: Final = 10_000
 _MAX_STRANGE_FILES: Final = 100
 
@@ -60,6 +62,8 @@ class PackManifest(Document):
 
     period: Inline[Period]
     sample: Draw | None = None
+    pages: bool | None = None
+    """Whether its maker had the add-on that draws them."""
 
 
 def add_size_option(parser: ArgumentParser) -> None:
@@ -87,16 +91,20 @@ def read_pack(folder: str) -> Iterator[Item]:
         yield from read_parcel(str(forks))
 
 
-def write_pack(audit: Audit, sample: Draw | None, folder: Path) -> Summary:
+def write_pack(audit: Audit, sample: Draw | None, folder: Path, *, with_pages: bool = True) -> Summary:
     """Fill an empty folder.  The audit must have been asked nothing, or the pack gets more attachments."""
     answered = ask_headed(audit)
     summary = summarise(audit, answered)
-    _write(folder / MANIFEST, [write_file(PackManifest(period=audit.period, sample=sample)).decode()])
+    pages = find_drawn_pages(audit, folder / PAGES) if with_pages else None
+    manifest = PackManifest(period=audit.period, sample=sample, pages=None if pages is None else True)
+    _write(folder / MANIFEST, [write_file(manifest).decode()])
     _write(folder / "summary.json", [json.dumps(summary_json(summary, audit), indent=2), "\n"])
-    known = {**answered, "releases": _write_records(audit, folder / "records.jsonl", summary.releases)}
+    known = {**answered, "releases": _write_records(audit, folder / "records.jsonl", summary.releases, pages)}
     for name, (topic, answer) in QUESTIONS.items():
         rows = known[name] if name in known else answer(audit)
         _write(folder / "tables" / f"{name}.csv", write_csv(topic.columns.split(), rows))
+    if pages is not None:
+        pages.finish(summary)
     if sample is not None:
         drawn = draw_sample(audit, sample.seed, sample.size)
         _write(folder / "tables" / "sample.csv", write_csv(SAMPLE.columns.split(), drawn))
@@ -119,13 +127,15 @@ def write_pack(audit: Audit, sample: Draw | None, folder: Path) -> Summary:
     return summary
 
 
-def _write_records(audit: Audit, path: Path, total: int) -> Iterator[AuditRow]:
+def _write_records(audit: Audit, path: Path, total: int, pages: DrawnPages | None) -> Iterator[AuditRow]:
     """Yield the row of each release as its record is written, so that no record is made twice."""
     show = count_meter("Writing records")
     with _create(path) as file:
         for done, each in enumerate(releases_in(audit), 1):
             record = record_of(each, audit)
             file.write(json.dumps(plain(record)) + "\n")
+            if pages is not None:
+                pages.add(record)
             yield describe_release(each, record, audit)
             show(done, total)
 
@@ -144,7 +154,11 @@ def find_defects(audit: Audit, folder: str) -> tuple[list[str], Summary]:
     """Return what is wrong with the pack from which this audit was replayed, and its true summary."""
     with reading(folder), TemporaryDirectory(prefix="quorumseal-") as scratch:
         true, given = Path(scratch), Path(folder)
-        summary = write_pack(audit, read_manifest(folder).sample, true)
+        manifest = read_manifest(folder)
+        summary = write_pack(audit, manifest.sample, true, with_pages=bool(manifest.pages))
+        if manifest.pages and not (true / PAGES).exists():
+            reason = f"{as_word(folder)} has pages, which this installation cannot draw and so cannot check"
+            raise ExplainedError("pack.unknown", reason, "Install all of Quorumseal, with its pages.")
         expected = sorted(_list_files(true))
         known = set(expected)
         strange = islice((name for name in _list_files(given) if name not in known), _MAX_STRANGE_FILES)

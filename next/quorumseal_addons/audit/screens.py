@@ -12,33 +12,11 @@ from quorumseal.terminal.times import day_text, distance_text, time_text
 from quorumseal.terminal.words import count_text
 from quorumseal_addons.audit.answers.questions import QUESTIONS
 from quorumseal_addons.audit.answers.rows import AuditRow
-from quorumseal_addons.audit.answers.summary import LIMITS, Summary, find_gaps
+from quorumseal_addons.audit.answers.summary import LIMITS, Summary, find_gaps, verdict_of
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.source import Source
 
 MAX_ROWS_PER_QUESTION: Final = 10
-
-
-def verdict_of(summary: Summary, audit: Audit) -> tuple[Mark, str]:
-    broken, organisation = len(summary.to_explain["breaches"]), audit.state.root.organisation
-    bent = count_text(summary.count - broken, "thing")
-    if broken:
-        more = f"; and people have {bent} to explain" if summary.count > broken else ""
-        return (
-            Mark.ALARM,
-            f"{organisation}'s coordinator broke its rules: {count_text(broken, 'breach', 'breaches')}{more}",
-        )
-    if summary.count:
-        return (
-            summary.mark,
-            f"{organisation} has {bent} to explain. The log shows no breach by its coordinator",
-        )
-    if find_gaps(audit):
-        return (
-            Mark.UNKNOWN,
-            f"Nothing to explain so far, but this is not the whole answer about {organisation}",
-        )
-    return Mark.PROVED, f"{organisation}'s log shows no broken or bent rule"
 
 
 def draw_summary(screen: Screen, summary: Summary, audit: Audit, source: Source) -> None:

@@ -8,7 +8,7 @@ from quorumseal.record.record import Record
 from quorumseal.rules.history import History
 from quorumseal.rules.state import LogState
 from quorumseal_addons.pages.rendering import STATIC, PageFrame, render
-from quorumseal_addons.pages.views.notes import AuditNote
+from quorumseal_addons.pages.views.notes import AuditNote as AuditNote
 from quorumseal_addons.pages.views.organisation import OrganisationView
 from quorumseal_addons.pages.views.release import ReleaseView
 from quorumseal_addons.pages.views.row import ReleaseRow, row_of
@@ -27,12 +27,11 @@ class PackPages:
             size=None,
             shows_quotes=True,
         )
-        self.rows: dict[str, ReleaseRow] = {}
-        """By ``PRODUCT@VERSION``."""
+        self._rows: list[ReleaseRow] = []
 
     def draw_release(self, record: Record) -> tuple[str, bytes]:
         view, row = ReleaseView(record), row_of(record)
-        self.rows[view.name] = row
+        self._rows.append(row)
         return self._frame.address_of(row), render("release", self._frame, page=view, passkeys={})
 
     def draw_rest(
@@ -44,7 +43,7 @@ class PackPages:
         gaps: Sequence[str],
         limits: Sequence[str],
     ) -> Iterator[tuple[str, bytes]]:
-        frame, rows = self._frame, sorted(self.rows.values(), key=lambda each: each.at, reverse=True)
+        frame, rows = self._frame, sorted(self._rows, key=lambda each: each.at, reverse=True)
         pages: dict[str, dict[str, object]] = {
             "audit": {"period": period, "verdict": verdict, "notes": notes, "gaps": gaps, "limits": limits},
             "releases": {"period": period[0].upper() + period[1:], "rows": rows, "totals": add_up(rows)},

@@ -6,6 +6,7 @@ from typing import Final
 
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.times import time_text
+from quorumseal.terminal.words import count_text
 from quorumseal.value import Plain, Value, plain
 from quorumseal_addons.audit.answers.questions import QUESTIONS
 from quorumseal_addons.audit.answers.release_answers import releases_in
@@ -62,6 +63,28 @@ def find_gaps(audit: Audit) -> list[str]:
     if audit.state.terms.drill:
         gaps.append("This is a drill: one person has all the keys")
     return gaps
+
+
+def verdict_of(summary: Summary, audit: Audit) -> tuple[Mark, str]:
+    broken, organisation = len(summary.to_explain["breaches"]), audit.state.root.organisation
+    bent = count_text(summary.count - broken, "thing")
+    if broken:
+        more = f"; and people have {bent} to explain" if summary.count > broken else ""
+        return (
+            Mark.ALARM,
+            f"{organisation}'s coordinator broke its rules: {count_text(broken, 'breach', 'breaches')}{more}",
+        )
+    if summary.count:
+        return (
+            summary.mark,
+            f"{organisation} has {bent} to explain. The log shows no breach by its coordinator",
+        )
+    if find_gaps(audit):
+        return (
+            Mark.UNKNOWN,
+            f"Nothing to explain so far, but this is not the whole answer about {organisation}",
+        )
+    return Mark.PROVED, f"{organisation}'s log shows no broken or bent rule"
 
 
 def reach_json(audit: Audit) -> dict[str, Plain]:

@@ -9,12 +9,18 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record, RequestRecord, Task
 from quorumseal.rules.cases import Ending
-from quorumseal.terminal.words import names_text
+from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value
 from quorumseal_addons.pages.views.release import exceptions_of
 from quorumseal_addons.pages.views.row import ReleaseRow, row_of, signers_of
 
-_HEADINGS: Final = ("Break-glass", "Approved despite warnings", "Waivers and lifts", "Approved after a rejection", "Holds and revocations")
+_HEADINGS: Final = (
+    "Break-glass",
+    "Approved despite warnings",
+    "Waivers and lifts",
+    "Approved after a rejection",
+    "Holds and revocations",
+)
 
 
 class AuditNote(Value):
@@ -36,7 +42,9 @@ def note_exceptions(records: Iterable[Record], has: Callable[[datetime], bool]) 
             if request.ending is Ending.COMMITTED and request.ended_at and has(request.ended_at):
                 for heading, mark, says, wrote in _exceptions(record, request):
                     notes[heading].append(
-                        AuditNote(at=request.ended_at, mark=mark, says=says, wrote=wrote, release=row_of(record))
+                        AuditNote(
+                            at=request.ended_at, mark=mark, says=says, wrote=wrote, release=row_of(record)
+                        )
                     )
     return notes
 
@@ -53,10 +61,11 @@ def _exceptions(record: Record, request: RequestRecord) -> Iterator[tuple[str, M
         verb = "Held" if request.action is Action.HOLD else "Revoked"
         yield "Holds and revocations", Mark.WARNING, f"{verb} by {by}", why
     if warned := [each for role in request.seats for each in role.signed if each.despite]:
-        codes = names_text(sorted({code for each in warned for code in each.despite}))
-        says = f"{names_text(each.who for each in warned)} approved the {request.kind} despite {codes}"
-        worst = request.findings[0].finding.mark
-        yield "Approved despite warnings", worst, says, tuple(each.wrote for each in warned if each.wrote)
+        codes = {code for each in warned for code in each.despite}
+        found = [each.finding for each in request.findings if each.finding.is_warning]
+        who, warnings = names_text(each.who for each in warned), count_text(len(codes), "warning")
+        says = f"{who} approved the {request.kind} despite {warnings}"
+        yield "Approved despite warnings", found[0].mark, says, tuple(each.says for each in found)
     for says in exceptions_of(request):
         yield "Waivers and lifts", Mark.WARNING, says, why
     rejected = (each for each in earlier if each.ending is Ending.REJECTED and each.action.releases)

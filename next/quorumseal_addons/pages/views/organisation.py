@@ -69,7 +69,9 @@ def note_policies(history: History) -> Iterator[AuditNote]:
     """Yield each policy, the oldest first; one that weakens anything is a warning."""
     policies, owners = all_policies(history), owners_in(history)
     first = policies[0]
-    yield AuditNote(at=first.entry.at, mark=Mark.FACT, says=f"{_signers(first)} founded {first.root.organisation}")
+    yield AuditNote(
+        at=first.entry.at, mark=Mark.FACT, says=f"{_signers(first)} founded {first.root.organisation}"
+    )
     for old, new in pairwise(policies):
         found = compare_policies(old.root, old.policy, new.root, new.policy, owners)
         is_new_log = old.policy.log.origin != new.policy.log.origin
@@ -77,7 +79,7 @@ def note_policies(history: History) -> Iterator[AuditNote]:
             at=new.entry.at,
             mark=Mark.WARNING if is_new_log or any(each.weakens for each in found) else Mark.FACT,
             says=f"{_signers(new)} {'started a new log' if is_new_log else 'changed the policy'}",
-            details=tuple(f"{each.about}: {each.text}{' (weaker)' * each.weakens}" for each in found),
+            details=tuple(f"{'Weaker, ' * each.weakens}{each.about}: {each.text}" for each in found),
         )
 
 

@@ -71,7 +71,7 @@ class ReleaseView:
         record, verdict = self.record, self.record.verdict
         if verdict.break_glass or verdict.state not in _ORDINARY:
             is_provisional = verdict.break_glass and verdict.state is State.PUBLISHED
-            more = "It had fewer approvals than a release needs. To keep it, the full quorum must ratify it."
+            more = "It skipped the usual rule. To keep it, the full quorum must ratify it."
             yield Banner(self.badge.symbol, verdict_line(record, Viewer())[1], more if is_provisional else "")
         for request in self.requests:
             if request.is_open and not request.action.releases:
@@ -89,7 +89,9 @@ class ReleaseView:
             commands = next_commands(self._with_only(step.do, step.request), only) if only else []
             for label, command in commands[-1:]:
                 decides = step.request if step.do in (Task.DECIDE, Task.VETO) else None
-                yield Advice(who=step.who, label=label[0].lower() + label[1:], command=command, decides=decides)
+                yield Advice(
+                    who=step.who, label=label[0].lower() + label[1:], command=command, decides=decides
+                )
 
     def _with_only(self, task: Task, request: str | None) -> Record:
         steps = tuple(each for each in self.record.next if (each.do, each.request) == (task, request))

@@ -13,6 +13,7 @@ from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record
 from quorumseal.refusal import Refusal, require
 from quorumseal.rules.blocks import all_blocks
+from quorumseal.rules.turns import find_passkey_link
 from quorumseal.seams.outlets import OutletHost
 from quorumseal.terminal.words import count_text
 from quorumseal.value import instant_text
@@ -65,7 +66,9 @@ class PageAnswers:
             minutes = "" if row.took is None else int(row.took.total_seconds() // 60)
             name, glass = f"{row.product}@{row.version}", "yes" if row.by_break_glass else "no"
             state, warnings = row.badge.word.lower(), row.is_warned + row.more_warnings
-            writer.writerow([instant_text(row.at), name, state, glass, " ".join(row.signed), warnings, minutes])
+            writer.writerow(
+                [instant_text(row.at), name, state, glass, " ".join(row.signed), warnings, minutes]
+            )
         return _download(f"releases-{month.name}.csv", table.getvalue().encode())
 
     def search(self) -> Response:
@@ -74,7 +77,14 @@ class PageAnswers:
         return self._page("search", sought=sought, rows=rows, most=MAX_RELEASES)
 
     def release(self) -> Response:
-        return self._page("release", page=ReleaseView(self._record()), passkeys={})
+        """A link to the approval page lets its holder read quotes, so it stands only behind a sign-in."""
+        record, state = self._record(), self._reading.state
+        passkeys = {
+            step.request: {name: link for name in step.who if (link := find_passkey_link(name, case, state))}
+            for step in record.next
+            if self._settings.behind_sign_in and (case := state.open.get(step.request or ""))
+        }
+        return self._page("release", page=ReleaseView(record), passkeys=passkeys)
 
     def bundle(self) -> Response:
         record = self._record()
@@ -99,7 +109,9 @@ class PageAnswers:
         ]
         marks = [note.mark for each in notes.values() for note in each]
         worst = min(marks, key=lambda each: each.rank, default=Mark.FACT)
-        says = f"{count_text(len(marks), 'thing')} to explain" if marks else "The coordinator lists no exception"
+        says = (
+            f"{count_text(len(marks), 'thing')} to explain" if marks else "The coordinator lists no exception"
+        )
         return self._page(
             "audit",
             verdict=(worst, says) if is_whole else (Mark.UNKNOWN, "This month is too long for a page"),

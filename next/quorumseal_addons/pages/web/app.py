@@ -11,10 +11,12 @@ from starlette.types import ASGIApp
 
 from quorumseal.seams.outlets import OutletHost
 from quorumseal_addons.pages.settings import PagesSettings
+from quorumseal_addons.pages.web.page_routes import apologise, page_routes
+from quorumseal_addons.pages.web.reading import NOT_FOUND
 from quorumseal_addons.pages.web.request_filter import RequestFilter
 from quorumseal_addons.pages.web.threads import PageThreads
 
-MOUNTS: Final[Sequence[Callable[[OutletHost, PagesSettings, PageThreads], Sequence[Route]]]] = ()
+MOUNTS: Final[Sequence[Callable[[OutletHost, PagesSettings, PageThreads], Sequence[Route]]]] = (page_routes,)
 """Each returns routes, and gets threads of its own: readers of pages cannot hold up a decision."""
 
 
@@ -29,4 +31,8 @@ def make_app(host: OutletHost, settings: PagesSettings) -> ASGIApp:
             threads.close()
 
     writable = [route.path_regex for route in routes if "POST" in (route.methods or ())]
-    return RequestFilter(Starlette(routes=routes, lifespan=lifespan), settings.hosts, writable)
+    app = Starlette(
+        routes=routes, lifespan=lifespan, exception_handlers={404: lambda *_: apologise(host, NOT_FOUND)}
+    )
+    app.router.redirect_slashes = False  # it would lead from https to http
+    return RequestFilter(app, settings.hosts, writable)

@@ -53,7 +53,8 @@ def page_routes(host: OutletHost, settings: PagesSettings, threads: PageThreads)
             return apologise(host, code)
 
     files = (
-        Route(f"/static/{name}", partial(_send, (STATIC / name).read_bytes(), kind)) for name, kind in _FILES.items()
+        Route(f"/static/{name}", partial(_send, (STATIC / name).read_bytes(), kind))
+        for name, kind in _FILES.items()
     )
     pages = (Route(path, partial(show, answer)) for path, answer in _ANSWERS.items())
     return [Route("/", _lead_to_releases), *files, *pages]
