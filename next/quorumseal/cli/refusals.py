@@ -40,6 +40,9 @@ _EXITS: Final = {
     "status.missing": Exit.CANNOT_TELL,
     "status.stale": Exit.CANNOT_TELL,
     "clock.behind": Exit.CANNOT_TELL,
+    "image.unreachable": Exit.CANNOT_TELL,
+    "image.login": Exit.CANNOT_TELL,
+    "image.reference": Exit.USAGE,
     "coordinator.unreachable": Exit.CANNOT_TELL,
 }
 _FILE_NAMES: Final = ("document", "kept", "trust", "path")

@@ -105,7 +105,11 @@ COORDINATOR_SERVICES: Final[tuple[str, ...]] = (
     f"{_RELEASE_KEY}.service",
     "quorumseal_addons.notifications.service",
     "quorumseal_addons.pages.service",
+    "quorumseal_addons.images.service",
 )
 PASSKEY_INVITERS: Final[tuple[str, ...]] = ()
+IMAGE_READERS: Final[tuple[str, ...]] = ("quorumseal_addons.images.description",)
+IMAGE_VERIFIERS: Final[tuple[str, ...]] = ("quorumseal_addons.images.verification",)
+"""At most one, with ``judge_image(address, known, demands)``."""
 FOLDERS_BESIDE: Final = ("approvals", "signatures", "timestamps")
 """What add-ons may publish beside a bundle, as ``PRODUCT@VERSION.FOLDER``."""

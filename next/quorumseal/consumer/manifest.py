@@ -4,13 +4,14 @@
 import os
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from functools import cache
 from typing import TypeAlias
 
 from quorumseal.artifacts.digests import FoundFile, find_file, hash_files
 from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.consumer.knowledge import Knowledge, add_status_beside, gather_knowledge
-from quorumseal.consumer.verification import Demands, Verified, folder_of, judge
+from quorumseal.consumer.verification import Demands, Verified, folder_of, judge, judge_image
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.files import File
 from quorumseal.proofs.strict_json.document import read_json
@@ -24,11 +25,12 @@ Result: TypeAlias = Verified | ExplainedError
 
 
 class Listed(Value):
-    """One file of a manifest."""
+    """One file or image of a manifest."""
 
     path: str
     trust: str
     demands: Demands
+    is_image: bool = False
 
 
 _Results: TypeAlias = Iterator[tuple[Listed, Result]]
@@ -56,9 +58,14 @@ def verify_manifest(listed: Sequence[Listed], progress: Progress) -> list[tuple[
     """Return a result for each entry, in their order.  Each trust file and status is opened once."""
     results: dict[Listed, Result] = {}
     found: dict[Listed, FoundFile] = {}
+    know = cache(gather_knowledge)
     for each in listed:
         try:
-            found[each] = find_file(each.path)
+            if each.is_image:
+                known = know(each.trust, each.demands.status, offline=each.demands.offline)
+                results[each] = judge_image(each.path, known, each.demands)
+            else:
+                found[each] = find_file(each.path)
         except ExplainedError as refusal:
             results[each] = refusal
     files = dict(zip(found, hash_files(list(found.values()), progress), strict=True))
@@ -83,7 +90,8 @@ def _read_entry(fields: Fields, folder: str, trust: str | None, demands: Demands
             raise fields.invalid_field(name, f"what --{name} says")
         return fields.text(name) if name in fields else asked
 
-    fields.require_constant("type", "file")
+    is_image = fields.text("type") == "container"
+    fields.require_constant("type", "container" if is_image else "file")
     trust = path_in("public_key") if "public_key" in fields else trust
     if trust is None:
         raise FormatError(f"{fields.path('public_key')} is missing, and so is --trust")
@@ -93,7 +101,12 @@ def _read_entry(fields: Fields, folder: str, trust: str | None, demands: Demands
         product=agreed("product", demands.product),
         version=agreed("version", demands.version),
     )
-    return Listed(path=path_in("path"), trust=trust, demands=own)
+    return Listed(
+        path=fields.text("image") if is_image else path_in("path"),
+        trust=trust,
+        demands=own,
+        is_image=is_image,
+    )
 
 
 def _verify_under_one_trust(listed: Sequence[Listed], files: dict[Listed, File]) -> _Results:

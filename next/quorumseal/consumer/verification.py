@@ -5,11 +5,13 @@ import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime
+from importlib import import_module
 from typing import TypeAlias
 
 from quorumseal.artifacts.digests import find_files, hash_files
 from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import Exit, ExplainedError, exit_code_of
+from quorumseal.cli.table import IMAGE_VERIFIERS
 from quorumseal.consumer.bundles import check_bundle_name, find_bundles
 from quorumseal.consumer.explanations import explaining
 from quorumseal.consumer.knowledge import Knowledge, add_status_beside, gather_knowledge
@@ -125,6 +127,23 @@ def verify_paths(paths: Sequence[str], trust: str, demands: Demands, progress: P
         return judge(hash_files(find_files(paths, excluded=named), progress), beside, known, demands)
 
 
+def verify_image(address: str, trust: str, demands: Demands) -> Verified:
+    """Nothing lies beside an image, so a status file is named, fetched or kept."""
+    with _leading(as_word(address)):
+        return judge_image(address, gather_knowledge(trust, demands.status, offline=demands.offline), demands)
+
+
+def judge_image(address: str, known: Knowledge, demands: Demands) -> Verified:
+    if not IMAGE_VERIFIERS:
+        raise ExplainedError("usage.install", "This Quorumseal reads no images", "Install all of it.")
+    try:
+        verified: Verified = import_module(IMAGE_VERIFIERS[0]).judge_image(address, known, demands)
+    except ExplainedError as refusal:
+        refusal.warnings += known.warnings
+        raise
+    return verified
+
+
 def judge(files: tuple[File, ...], beside: str, known: Knowledge, demands: Demands) -> Verified:
     """Verify hashed files by the bundle that is named, or else by those in the folder ``beside``."""
     question = Question(
@@ -175,7 +194,7 @@ def _judge_by(bundle: str, question: Question, known: Knowledge, at: datetime) -
         document=bundle,
         kind="a bundle",
         now=at,
-        wanted=_wanted_text(question),
+        wanted=wanted_text(question),
         **({"path": "it"} if is_one_file else {}),  # the lead names it
     ):
         data = read_bytes(bundle, MAX_DOCUMENT_BYTES)
@@ -191,7 +210,7 @@ def _judge_by(bundle: str, question: Question, known: Knowledge, at: datetime) -
     )
 
 
-def _wanted_text(question: Question) -> str:
+def wanted_text(question: Question) -> str:
     if question.product is None:
         return f"version {question.version}" if question.version else "a release"
     return f"a release of {question.product} {question.version or ''}".rstrip()

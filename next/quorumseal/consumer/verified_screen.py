@@ -33,7 +33,9 @@ def draw_verified(screen: Screen, verified: Verified, paths: Sequence[str]) -> N
     if waivers := verified.request.waivers:
         screen.say(Mark.WARNING, f"They waived these checks: {', '.join(sorted(waivers))}")
     for file, artifact in zip(verified.files, release.artifacts, strict=True):
-        if not f"/{file.path}".endswith(f"/{artifact.name}"):
+        if artifact.uri and "@" not in file.path:
+            screen.command("A tag can move. Pull it as", as_word(f"{file.path}@sha256:{file.sha256.hex()}"))
+        elif not artifact.uri and not f"/{file.path}".endswith(f"/{artifact.name}"):
             screen.say(Mark.FACT, f"{as_word(file.path)} was approved as {as_name(artifact.name)}")
 
 

@@ -9,7 +9,7 @@ from typing import Final
 from quorumseal.cli.files import remove_file
 from quorumseal.cli.options import add_at_option, at_warnings
 from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.consumer.verification import Demands, verify_paths
+from quorumseal.consumer.verification import Demands, verify_image, verify_paths
 from quorumseal.consumer.verified_screen import (
     draw_grounds,
     draw_verified,
@@ -34,6 +34,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     parser.usage = "%(prog)s PATH... --trust FILE [OPTION...]"
     add("paths", nargs="*", metavar="PATH", help="a file, or a folder with the whole release")
+    add("--image", help="verify an image in its registry, in place of paths")
     add("--trust", metavar="FILE", help="the trust file that you got from the organisation")
     add("--bundle", metavar="FILE", help="the release's PRODUCT@VERSION.quorumseal.json")
     add("--status", metavar="FILE", help="the organisation's status.json, with revocations")
@@ -65,6 +66,8 @@ def run(arguments: Namespace) -> int:
         offline=arguments.offline,
         at=arguments.at or datetime.now(UTC),
     )
+    if arguments.image is not None and (arguments.paths or arguments.manifest is not None):
+        raise ExplainedError("usage.arguments", "An image is verified alone", "List many in a --manifest.")
     if arguments.manifest is not None:
         from quorumseal.consumer.manifest_command import run_manifest
 
@@ -74,7 +77,10 @@ def run(arguments: Namespace) -> int:
         raise ExplainedError("usage.arguments", "Nothing says whom you trust", next_step)
 
     try:
-        verified = verify_paths(arguments.paths, arguments.trust, demands, progress_meter("Hashing"))
+        if arguments.image is not None:
+            verified = verify_image(arguments.image, arguments.trust, demands)
+        else:
+            verified = verify_paths(arguments.paths, arguments.trust, demands, progress_meter("Hashing"))
     except ExplainedError as refusal:
         refusal.warnings += at_warnings(arguments.at)
         raise
@@ -83,7 +89,7 @@ def run(arguments: Namespace) -> int:
         print_json({**verified_json(verified), "files": files_json(verified), "warnings": warnings})
         return Exit.DONE
     screen = Screen(sys.stdout)
-    draw_verified(screen, verified, arguments.paths)
+    draw_verified(screen, verified, arguments.paths or [arguments.image])
     if arguments.explain:
         draw_grounds(screen, verified)
     for warning in warnings:

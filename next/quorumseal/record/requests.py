@@ -26,6 +26,8 @@ class NamedDigest(Value):
 
     name: str
     digest: str
+    uri: str | None = None
+    """Where an image is; its platforms have the same."""
 
 
 class SharedFinding(Value):
@@ -132,7 +134,7 @@ def record_requests(
             by_machine=request.on_behalf_of and request.signer,
             reason=attached.text(request_notes(request).reason),
             files=tuple(
-                NamedDigest(name=each.name, digest=f"sha256:{each.digest.sha256.hex()}")
+                NamedDigest(name=each.name, digest=f"sha256:{each.digest.sha256.hex()}", uri=each.uri)
                 for each in request.artifacts
             ),
             waivers=tuple(sorted(request.waivers)),

@@ -20,7 +20,7 @@ from quorumseal.rules.blocks import add_block
 from quorumseal.rules.cases import Case, release_name
 from quorumseal.rules.declarations import check_declaration, check_open
 from quorumseal.rules.endings import last_chance, supersedes
-from quorumseal.rules.file_names import check_names
+from quorumseal.rules.file_names import check_artifact_names, check_names
 from quorumseal.rules.history import History
 from quorumseal.rules.notes import (
     Block,
@@ -91,7 +91,7 @@ def _admit_request(request: Request, key: Key, state: LogState, history: History
     require(at < ends, "request.expired", release=release, expired=ends)
     require(notes.deadline <= request.expires, "request.deadline", latest=request.expires)
 
-    check_names([each.name for each in request.artifacts])
+    check_artifact_names(request.artifacts)
     check_names([each.name for each in notes.evidence])
     require(len(notes.evidence) <= MAX_EVIDENCE_FILES, "request.evidence", limit=MAX_EVIDENCE_FILES)
     seats = count_seats(rule.quorum)

@@ -12,6 +12,7 @@ from typing import Final
 from unicodedata import normalize
 
 from quorumseal.characters import is_invisible
+from quorumseal.kernel.documents import Subject
 from quorumseal.refusal import Refusal, require
 
 MAX_FILE_NAME_BYTES: Final = 255
@@ -22,6 +23,13 @@ _FORBIDDEN: Final = frozenset(punctuation) - frozenset("!()+,-.=@^_~")
 _WINDOWS_DEVICE: Final = re.compile(r"(?:con|prn|aux|nul|(?:com|lpt)[0-9¹²³]) *(?:\..*)?")
 _HIDES: Final = re.compile(r"\A[ .-]|[ .]\Z|  ")
 """A hidden file, an option, or a name that Windows or a screen shortens."""
+
+
+def check_artifact_names(artifacts: Sequence[Subject]) -> None:
+    """An image lies in no folder, so its platforms may be named below it."""
+    check_names([each.name for each in artifacts if not each.uri])
+    for image in (each for each in artifacts if each.uri):
+        check_names([image.name])
 
 
 def check_names(paths: Sequence[str]) -> None:

@@ -38,6 +38,9 @@ class DecisionNotes(JsonObject):
 
     findings: Digest | None = None
     reason: Digest | None = None
+    organisation: Name | None = None
+    product: Name | None = None
+    """These two are for stock tools, which see an approval without its request.  Nothing here reads them."""
 
 
 class Extension(Statement):

@@ -186,15 +186,18 @@ def _draw_asked(screen: Screen, request: RequestRecord) -> None:
     what = {Action.REVOKE: "revoke it for good", Action.HOLD: "hold it"}.get(request.action, "release")
     if request.action is Action.HOLD and request.lasts:
         what += f" for {duration_text(request.lasts)}"
-    files = count_text(len(request.files), "file")
+    images = [*dict.fromkeys(each.uri.removeprefix("oci://") for each in request.files if each.uri)]
+    names = [each.name for each in request.files if not each.uri]
+    counts = (count_text(len(each), kind) for each, kind in ((images, "image"), (names, "file")) if each)
+    files, names = " and ".join(counts), [*images, *names]
     if not request.action.releases:
         files = f"and to stop its {files} in any other version, too" if request.files else ""
     screen.line()
     screen.line(f"{who} asks to {what} {files}".rstrip())
-    for file in request.files[:MAX_SHOWN_FILES]:
-        screen.quote(file.name, max_lines=2)
-    if len(request.files) > MAX_SHOWN_FILES:
-        screen.add(f"and {len(request.files) - MAX_SHOWN_FILES:,} more: --json lists all")
+    for name in names[:MAX_SHOWN_FILES]:
+        screen.quote(name, max_lines=4 if name in images else 2)
+    if len(names) > MAX_SHOWN_FILES:
+        screen.add(f"and {len(names) - MAX_SHOWN_FILES:,} more: --json lists all")
 
 
 def _draw_reports(screen: Screen, record: Record) -> None:

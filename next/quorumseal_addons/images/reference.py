@@ -5,6 +5,7 @@ import re
 from typing import Final
 
 from quorumseal.refusal import quoted
+from quorumseal.rules.images import IMAGE_SCHEME, RequestedImage
 from quorumseal.value import Value
 from quorumseal_addons.images.errors import ImageError
 
@@ -54,3 +55,12 @@ def read_reference(text: str) -> Reference:
     if not host:
         host, repository = _HUB, repository if "/" in repository else f"library/{repository}"
     return Reference(host=host, repository=repository, tag=found["tag"] or "", digest=found["digest"] or "")
+
+
+def find_reference(image: RequestedImage) -> Reference | None:
+    """Return None for a ``uri`` that no agent writes: the requester chose it."""
+    try:
+        reference = read_reference(image.address)
+    except ImageError:
+        return None
+    return reference if image.uri == f"{IMAGE_SCHEME}{reference}" else None

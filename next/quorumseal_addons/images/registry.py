@@ -34,8 +34,6 @@ MANIFESTS: Final = (MANIFEST, "application/vnd.docker.distribution.manifest.v2+j
 INDEXES: Final = (INDEX, "application/vnd.docker.distribution.manifest.list.v2+json")
 _TYPES: Final = ", ".join((*MANIFESTS, *INDEXES))
 MAX_REGISTRY_SECONDS: Final = 60.0
-MAX_DESCRIPTION_SECONDS: Final = 7.0
-"""For all that describes an image: a person waits for it."""
 _MAX_SILENT_SECONDS: Final = 5.0
 _MIN_BYTES_PER_SECOND: Final = 1 << 20
 """For layers: people wait for a download, but not for a registry that dawdles."""

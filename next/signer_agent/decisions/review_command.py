@@ -76,6 +76,8 @@ def _next_step(review: Review, sources: Sources, *, is_named: bool) -> tuple[str
     which = Release.of(request).word + (f" {request_option(request)}" if is_named else "")
     if OTHER_BYTES in codes:
         return "If your copy is the right one:", f"reject {which} --why TEXT"
+    if FILES_MISSING in codes and all(each.uri for each in request.artifacts):
+        return "Once you can read the registry:", f"review {which}"
     if FILES_MISSING in codes:
         return "Name your copies:", f"review {which} FILE"
     words = ["approve", which, *map(as_word, sources.paths), *(["--download"] if sources.download else [])]

@@ -13,6 +13,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import State
 from quorumseal.rules.cases import Case
+from quorumseal.rules.images import images_in
 from quorumseal.rules.publication import bundle_name
 from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.terminal.foreign_text import as_word, visible
@@ -177,11 +178,14 @@ def _verify_command(desk: Desk, case: Case, folder: str, bundle: str, status: st
     found = next(filter(None, ([*filter(os.path.isfile, each)] for each in candidates)), [])
     paths = (found or [os.path.join(folder, name) for name in names])[:_MAX_NAMED_FILES]
     words = [os.path.join(os.curdir, each) if each.startswith("-") else each for each in paths]
+    if not names:
+        words = ["--image", images_in(case.request.artifacts)[0].pinned]
     words += ["--trust", str(agent.home.trust_file), "--version", case.request.version]
-    if os.path.abspath(os.path.dirname(paths[0])) != os.path.abspath(folder) or agent.trust.status_url:
+    is_beside = paths and os.path.abspath(os.path.dirname(paths[0])) == os.path.abspath(folder)
+    if not is_beside or agent.trust.status_url:
         words += ["--bundle", bundle, "--status", status]
     if case.request.action is Action.BREAK_GLASS:
         words.append("--allow-break-glass")
     if agent.state.terms.drill:
         words.append("--allow-drill")
-    return bool(found), " ".join(["quorumseal verify", *map(as_word, words)])
+    return bool(found or not names), " ".join(["quorumseal verify", *map(as_word, words)])

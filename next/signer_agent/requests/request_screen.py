@@ -10,6 +10,7 @@ from quorumseal.kernel.quorum import Need
 from quorumseal.kernel.statements import Request
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
+from quorumseal.rules.images import files_in, images_in
 from quorumseal.rules.notes import request_notes
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.findings_screen import draw_findings
@@ -55,9 +56,14 @@ def _need_words(need: Need) -> str:
 
 def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str, str]]:
     notes = request_notes(request)
-    if request.artifacts:
-        files = names_text((as_name(each.name) for each in request.artifacts), limit=_MAX_SHOWN_FILES)
-        yield "files", files if request.action.releases else f"{files}, also in any other version"
+    images = [as_word(each.address) for each in images_in(request.artifacts)]
+    for label, names in (
+        ("images", images),
+        ("files", [as_name(each.name) for each in files_in(request.artifacts)]),
+    ):
+        if names:
+            listed = names_text(names, limit=_MAX_SHOWN_FILES)
+            yield label, listed if request.action.releases else f"{listed}, also in any other version"
     if notes.evidence:
         yield "evidence", names_text((as_word(each.name) for each in notes.evidence), limit=_MAX_SHOWN_FILES)
     if notes.download is not None:

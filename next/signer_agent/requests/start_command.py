@@ -3,6 +3,7 @@
 
 import re
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from collections import Counter
 from collections.abc import Sequence
 from typing import Final
 
@@ -15,7 +16,9 @@ from quorumseal.kernel.policy import Action
 from quorumseal.rules.cases import Case, cases_of
 from quorumseal.rules.file_names import check_names
 from quorumseal.rules.notes import request_notes
+from quorumseal.terminal.foreign_text import as_name
 from quorumseal.terminal.screen import progress_meter
+from quorumseal.value import replace
 from signer_agent.releases.desk import Desk, open_desk
 from signer_agent.releases.release_argument import Release, add_release_argument, parse_release
 from signer_agent.requests.drafts import Wish
@@ -30,6 +33,7 @@ Ask for the approval of a release. Where the policy counts the requester, the
 same yes signs your approval.
 
   quorumseal start widget@1.0 widget.tar.gz
+  quorumseal start widget@1.0 --image registry.acme.example/widget:1.0
   quorumseal start widget@1.0    the same files again: ratifies a break-glass
   quorumseal start --again       all that a revoked key made void"""
 
@@ -47,6 +51,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 def add_release_options(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("files", nargs="*", metavar="FILE", help="a file of the release, or a folder with all")
+    add("--image", action="append", default=[], metavar="IMAGE", help="an image that you have pushed")
     add("--evidence", action="append", default=[], metavar="FILE", help="attach it, such as a test report")
     add(
         "--download",
@@ -61,7 +66,7 @@ def run(arguments: Namespace) -> int:
     if not arguments.again:
         return request_release(arguments, Action.RELEASE, lift=arguments.lift, person=arguments.person)
     single = arguments.release, arguments.evidence, arguments.download, arguments.waive, arguments.lift
-    if any(single) or arguments.supersede or arguments.person:
+    if any(single) or arguments.supersede or arguments.person or arguments.image:
         reason = "--again asks for each release as it was"
         raise ExplainedError("usage.arguments", reason, "Leave out the release, and the options about one.")
     from signer_agent.requests.reapproval import start_again
@@ -78,9 +83,16 @@ def request_release(
     release = arguments.release or parse_release("")
     with open_desk(arguments) as desk, private_folder() as folder:
         download = arguments.download
-        if arguments.files:
-            files = _hash_own_files(arguments.files)
-            artifacts = tuple(each.artifact for each in files.hashed)
+        if arguments.files or arguments.image:
+            files = _hash_own_files(arguments.files) if arguments.files else Files()
+            if arguments.image:
+                from signer_agent.review.images import name_images
+
+                files = replace(files, images=name_images(arguments.image))
+            # Images first: cosign shows the first digest of an approval.
+            in_images = (artifact for each in files.images for artifact in each.requested.subjects)
+            artifacts = (*in_images, *(each.artifact for each in files.hashed))
+            _check_apart(artifacts)
         else:
             before = _find_asked_before(desk, release)
             artifacts, download = before.request.artifacts, download or request_notes(before.request).download
@@ -99,6 +111,13 @@ def request_release(
             on_behalf_of=person,
         )
         return ask_for(desk, wish, files, Consent.of(arguments), folder, only_ask=arguments.only_ask)
+
+
+def _check_apart(artifacts: Sequence[Subject]) -> None:
+    for name, uses in Counter(each.name for each in artifacts).items():
+        if uses > 1:
+            reason = f"Two artifacts would be called {as_name(name)}"
+            raise ExplainedError("usage.arguments", reason, "Name each repository once, or rename the file.")
 
 
 def _hash_own_files(paths: Sequence[str]) -> Files:

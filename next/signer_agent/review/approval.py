@@ -14,7 +14,7 @@ from quorumseal.record.findings import Finding, write_findings
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
 from quorumseal.rules import labels
-from quorumseal.rules.file_names import check_names
+from quorumseal.rules.file_names import check_artifact_names
 from quorumseal.rules.notes import DecisionNotes, RequestNotes, check_notes
 from quorumseal.rules.state import case_of
 from quorumseal.rules.versions import check_quota, check_version
@@ -92,7 +92,7 @@ def check_may_approve(agent: Agent, draft: Approval, request: Request) -> None:
     check_draft(agent, draft, about=request)
     try:
         check_notes(request, RequestNotes)
-        check_names([each.name for each in request.artifacts])
+        check_artifact_names(request.artifacts)
         check_version(request, agent.state, agent.history, at=now())
         if request.action is Action.BREAK_GLASS:
             check_quota(request.product, agent.state, agent.history, at=now())
@@ -168,7 +168,12 @@ def obtain_consent(desk: Desk, question: str, warnings: Sequence[Finding], conse
 
 def sign_approval(agent: Agent, draft: Approval, review: Review, why: str | None) -> None:
     findings, reason = attach(write_findings(review.findings)), attach_text(why)
-    notes = DecisionNotes(findings=findings.digest, reason=reason.digest if reason else None)
+    notes = DecisionNotes(
+        findings=findings.digest,
+        reason=reason.digest if reason else None,
+        organisation=agent.state.root.organisation,
+        product=review.request.product,
+    )
     draft, attachments = replace(draft, notes=notes.to_json()), [findings, *filter(None, [reason])]
     if agent.is_air_gapped and draft.request not in agent.state.open:  # its request travels with it
         agent.send(sign_draft(agent, replace(draft, signed_at=now()), about=review.request), attachments)

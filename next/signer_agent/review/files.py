@@ -4,7 +4,7 @@
 import os
 from argparse import ArgumentParser
 from collections.abc import Iterator, Sequence
-from typing import Final
+from typing import TYPE_CHECKING, Final
 from urllib.parse import urlsplit
 
 from quorumseal.artifacts.finder import HashedFile, find_artifacts
@@ -18,8 +18,11 @@ from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import as_name, visible
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.words import count_text
-from quorumseal.value import Value
+from quorumseal.value import Value, replace
 from signer_agent.home.home import AgentSettings
+
+if TYPE_CHECKING:
+    from signer_agent.review.images import SeenImage
 
 FILES_MISSING: Final = "files-missing"
 OTHER_BYTES: Final = "other-bytes"
@@ -39,6 +42,7 @@ class Files(Value):
     hashed: tuple[HashedFile, ...] = ()
     not_downloaded: str | None = None
     """Why the requester's address did not help."""
+    images: "tuple[SeenImage, ...]" = ()
 
 
 def add_file_options(parser: ArgumentParser) -> None:
@@ -51,6 +55,23 @@ def usual_folders(settings: AgentSettings) -> list[str]:
 
 
 def gather_files(
+    request: Request,
+    address: str | None,
+    sources: Sources,
+    settings: AgentSettings,
+    private_folder: str,
+    released: Sequence[Subject] = (),
+) -> Files:
+    """Hash the files, and ask the registries of images; those are compared with what was ``released``."""
+    files = _gather_plain_files(request, address, sources, settings, private_folder)
+    if not any(each.uri for each in request.artifacts):
+        return files
+    from signer_agent.review.images import look_at_images
+
+    return replace(files, images=look_at_images(request.artifacts, released))
+
+
+def _gather_plain_files(
     request: Request, address: str | None, sources: Sources, settings: AgentSettings, private_folder: str
 ) -> Files:
     """Hash the signer's own copies; download what is missing, if they agree."""
@@ -74,14 +95,19 @@ def gather_files(
 
 
 def find_in_files(request: Request, files: Files) -> Iterator[Finding]:
+    if files.images:
+        from signer_agent.review.images import find_in_images
+
+        yield from find_in_images(files.images, missing=FILES_MISSING, other=OTHER_BYTES)
+    in_images = {artifact for each in files.images for artifact in each.requested.subjects}
     if others := [each for each in files.hashed if not each.matches]:
         says = f"{count_text(len(others), 'file has', 'files have')} other bytes than were requested"
         yield Finding(code=OTHER_BYTES, mark=Mark.ALARM, says=says, quotes=tuple(map(_source, others)))
-    if missing := _missing(request, files.hashed):
+    if missing := [each for each in _missing(request, files.hashed) if each not in in_images]:
         says = f"{count_text(len(missing), 'file is', 'files are')} not on this machine, and not checked"
         quotes = (*filter(None, [files.not_downloaded]), *(each.name for each in missing))
         yield Finding(code=FILES_MISSING, mark=Mark.WARNING, says=says, quotes=quotes)
-    if others or missing:
+    if others or missing or not files.hashed:
         return
     if any(each.is_downloaded for each in files.hashed):
         says = "The files match, but come from where the requester says: you have no copy of your own"
@@ -93,6 +119,10 @@ def find_in_files(request: Request, files: Files) -> Iterator[Finding]:
 
 def check_approvable(files: Files, reject_command: str | None) -> None:
     """Refuse what no option overrides."""
+    if files.images:
+        from signer_agent.review.images import check_images
+
+        check_images(files.images, reject_command)
     for each in files.hashed:
         if not each.matches:
             reason = f"Nothing was signed: {as_name(_source(each))} has other bytes than were requested"

@@ -7,6 +7,7 @@ from tempfile import TemporaryDirectory
 
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.cli.table import INSPECTORS
+from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.statements import Request
 from quorumseal.record.attached import Attached
 from quorumseal.record.findings import Finding, arrange_findings
@@ -59,7 +60,8 @@ def review_case(agent: Agent, case: Case, sources: Sources, folder: str) -> Revi
         raise ExplainedError("usage.arguments", reason, "If you mean that, name no files.")
     files = Files()
     if request.action.releases:
-        files = gather_files(request, notes.download, sources, agent.settings, folder)
+        released = _released_before(agent, request) if any(each.uri for each in request.artifacts) else ()
+        files = gather_files(request, notes.download, sources, agent.settings, folder, released)
     return review_request(agent, request, files, read_evidence(agent, case), folder)
 
 
@@ -93,3 +95,8 @@ def review_request(
     for case in own:
         findings += [*find_colleagues_warnings(case, Attached(background.attachments), findings)]
     return Review(request=request, files=files, findings=arrange_findings(findings), inspection=inspection)
+
+
+def _released_before(agent: Agent, request: Request) -> tuple[Subject, ...]:
+    last = last_releases(agent.history, request.product)
+    return next((each.artifacts for each in last if each.version != request.version), ())

@@ -1,8 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which artifacts are images."""
 
+from functools import partial
+
 from quorumseal.kernel.documents import Sha256, Subject
-from quorumseal.rules.images import files_in, images_in
+from quorumseal.kernel.verifier import Question
+from quorumseal.rules.file_names import check_artifact_names
+from quorumseal.rules.images import files_in, images_in, verify_without_files
+from tests.stage.desk import refuses
+from tests.stage.office import Office
 from tests.stage.table import for_each_row
 
 DIGEST = "sha256:" + "00" * 32
@@ -28,3 +34,20 @@ def test_an_image_comes_before_its_platforms_and_nothing_else_below_it_is_one() 
 def test_a_pinned_address_has_the_digest_and_no_tag(end: str) -> None:
     for place in ("r.example/widget", "r.example:5000/widget"):
         assert images_in([artifact("widget", place + end)])[0].pinned == f"{place}@{DIGEST}"
+
+
+def test_platforms_are_named_below_their_image_and_no_name_misleads() -> None:
+    check_artifact_names(
+        [artifact("widget", "r.example/widget"), artifact("widget/linux", "r.example/widget")]
+    )
+    with refuses("request.name_character"):
+        check_artifact_names([artifact("widget/$(id)", "r.example/widget")])
+
+
+def test_a_release_without_files_is_judged_by_all_other_rules() -> None:
+    office = Office()
+    asked = office.release(artifacts=(artifact("widget", "r.example/widget"),))
+    judge = partial(verify_without_files, office.bundle(asked), office.trust, status=None, at=office.now)
+    assert judge(Question(files=())).commit.ceremony.request == asked
+    with refuses("release.other"):
+        judge(Question(files=(), version="2.0"))

@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a registry has under an address.  A child process asks it, so no parser runs beside a signing key."""
+
+import subprocess
+import sys
+from collections.abc import Sequence
+from tempfile import TemporaryFile
+from typing import Final
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.cli.table import IMAGE_READERS
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, Subject, read_file, write_file
+from quorumseal.proofs.strict_json.objects import JsonObject
+from quorumseal.record.findings import Finding
+from quorumseal.refusal import Refusal, require
+from quorumseal.terminal.foreign_text import visible
+
+MAX_DESCRIPTION_SECONDS: Final = 20.0
+"""For all images together: a person waits for it."""
+_AWAY: Final = frozenset({"image.unreachable", "image.login", "image.unknown", "add_on.failed"})
+
+
+class WantedImage(JsonObject):
+    """An image as people write it after ``docker pull``."""
+
+    address: str
+    name: str | None = None
+    """What a request calls it; without one, it gets a name."""
+    before: str | None = None
+    """The digest of the image that was released before."""
+
+
+class WantedImages(Document):
+    """What the child reads from its standard input."""
+
+    TYPE = "https://quorumseal.dev/wanted-images/v1"
+
+    images: tuple[WantedImage, ...]
+
+
+class ImageTrouble(JsonObject):
+    """Why there is no description."""
+
+    code: str
+    reason: str
+    next_step: str
+
+    @property
+    def is_away(self) -> bool:
+        """Else the registry has answered, with something that nobody can approve."""
+        return self.code in _AWAY
+
+    def explain(self) -> ExplainedError:
+        return ExplainedError(self.code, visible(self.reason), visible(self.next_step))
+
+
+class ImageDescription(JsonObject):
+    """One image, or the trouble with it."""
+
+    artifacts: tuple[Subject, ...] = ()
+    """The image, then each of its platforms."""
+    findings: tuple[Finding, ...] = ()
+    trouble: ImageTrouble | None = None
+
+
+class ImageDescriptions(Document):
+    """What the child writes to its standard output, in the order in which it was asked."""
+
+    TYPE = "https://quorumseal.dev/image-descriptions/v1"
+
+    images: tuple[ImageDescription, ...]
+
+
+def describe(
+    wanted: Sequence[WantedImage], modules: Sequence[str] = IMAGE_READERS
+) -> tuple[ImageDescription, ...]:
+    for module in modules:
+        try:
+            with TemporaryFile() as answer:
+                subprocess.run(  # noqa: S603 - a module of our own table
+                    [sys.executable, "-P", "-m", module],  # -P: no module comes from the present folder
+                    input=write_file(WantedImages(images=tuple(wanted))),
+                    stdout=answer,
+                    stderr=subprocess.DEVNULL,
+                    timeout=2 * MAX_DESCRIPTION_SECONDS,
+                    check=True,
+                )
+                answer.seek(0)
+                found = read_file(answer.read(MAX_DOCUMENT_BYTES + 1), ImageDescriptions).images
+            require(len(found) == len(wanted), "format.malformed")
+        except (OSError, subprocess.SubprocessError, Refusal):
+            continue
+        return found
+    reason, next_step = (
+        "The add-on that reads images gave no answer",
+        "Try again, or install Quorumseal again.",
+    )
+    trouble = ImageTrouble(code="add_on.failed", reason=reason, next_step=next_step)
+    return (ImageDescription(trouble=trouble),) * len(wanted)

@@ -1,0 +1,39 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A release's approvals for tools that check keys, and never learn of a revocation."""
+
+from collections.abc import Iterable
+
+from quorumseal.kernel.ceremony import Ceremony
+from quorumseal.kernel.entries import Entry, read_body
+from quorumseal.kernel.signers import load_key
+from quorumseal.kernel.statements import Approval, Rejection
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.proofs.signatures.sigstore import sigstore_bundle
+from quorumseal.value import Value
+
+
+class SignedApproval(Value):
+    """One person's yes, as they signed it."""
+
+    signer: str
+    key: PublicKey
+    envelope: Envelope
+
+    @property
+    def bundle(self) -> bytes:
+        """As a Sigstore bundle."""
+        return sigstore_bundle(self.envelope, self.key)
+
+
+def approvals_of(ceremony: Ceremony, entries: Iterable[Entry]) -> list[SignedApproval]:
+    """Return the last approval of each person who did not reject; the entries begin with the request."""
+    rejecting = {each.decision.signer for each in ceremony.decisions if isinstance(each.decision, Rejection)}
+    found = {
+        each.decision.signer: SignedApproval(
+            signer=each.decision.signer, key=key, envelope=read_body(entry, Envelope)
+        )
+        for each, entry in zip(ceremony.decisions, [*entries][1:], strict=False)
+        if isinstance(each.decision, Approval) and (key := load_key(each.key))
+    }
+    return [found[name] for name in sorted(found.keys() - rejecting)]

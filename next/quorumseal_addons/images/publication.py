@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Attach to each image of a release what vouches for it, for as long as the release stands.
+
+There are two outlets, because the release key may sign days later, and change while the approvals stay.
+"""
+
+import json
+import time
+from base64 import b64decode
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from threading import Lock
+from typing import Final
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.signers import Key, load_key
+from quorumseal.kernel.statements import Approval
+from quorumseal.proofs.signatures.sigstore import BUNDLE
+from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.objects import Digest, JsonObject
+from quorumseal.refusal import BadSignatureError
+from quorumseal.rules.cases import Case
+from quorumseal.rules.images import RequestedImage, digest_text, images_in
+from quorumseal.rules.state import LogState
+from quorumseal.seams.outlets import OutletHost
+from quorumseal.seams.releases import ReleaseOutlet
+from quorumseal_addons.images.approvals import approvals_of
+from quorumseal_addons.images.attachments import (
+    add_signature,
+    push_attachment,
+    remove_attachments,
+    remove_signatures,
+)
+from quorumseal_addons.images.reference import find_reference, read_reference
+from quorumseal_addons.images.registry import Repository
+from quorumseal_addons.images.verification import BUNDLE_TYPE
+
+MAX_SIGNATURE_WAIT_SECONDS: Final = 3.0
+_SIGNED_IMAGES: Final = "signatures/images.json"
+_SIMPLE: Final = "application/vnd.dev.cosign.simplesigning.v1+json"
+_ENVELOPE: Final = "application/vnd.dsse.envelope.v1+json"
+_SIGNATURE: Final = "dev.cosignproject.cosign/signature"
+_CONTENT: Final = {"dev.sigstore.bundle.content": "dsse-envelope"}
+_ATTESTATION: Final = {"predicateType": Approval.TYPE, _SIGNATURE: ""}
+"""cosign 2 skips a layer without a signature of its own, even an empty one."""
+_APPROVALS, _SIGNATURES = "dev.quorumseal.approvals", "dev.quorumseal.signatures"
+"""Each marks what one outlet attached for one request, so that only that is withdrawn."""
+
+
+class _SimpleSignature(JsonObject):
+    digest: Digest
+    payload: str
+    signature: str
+
+    def is_by(self, listed: Key) -> bool:
+        with suppress(BadSignatureError):
+            if key := load_key(listed):
+                key.verify(b64decode(self.signature), self.payload.encode())
+                return True
+        return False
+
+
+class _SignedImage(JsonObject):
+    uri: str
+    digest: Digest
+    bundle: str
+    signatures: tuple[_SimpleSignature, ...]
+
+
+class Registries:
+    """The repositories that begin with some prefixes, such as ``registry.acme.example/team``."""
+
+    def __init__(self, host: OutletHost, prefixes: Sequence[str]) -> None:
+        self._host = host
+        self._prefixes = tuple(read_reference(f"{each}/a").place.removesuffix("a") for each in prefixes)
+        self._writing = Lock()  # a registry without the referrers API loses entries if two write at once
+        self._awaited: set[str] = set()
+
+    def outlets(self) -> tuple[ReleaseOutlet, ReleaseOutlet]:
+        return (
+            ReleaseOutlet(
+                self._host,
+                "images",
+                publish=self._attach_approvals,
+                withdraw=partial(self._withdraw, _APPROVALS),
+            ),
+            ReleaseOutlet(
+                self._host,
+                "image-signatures",
+                publish=self._attach_signatures,
+                withdraw=partial(self._withdraw, _SIGNATURES),
+                edition=lambda state, case: " ".join(each.id for each in _release_keys(state, case)),
+            ),
+        )
+
+    def _images_here(self, case: Case) -> Iterator[tuple[RequestedImage, Repository]]:
+        """The requester chose the addresses, so the login is used only where the settings say."""
+        for image in images_in(case.request.artifacts):
+            if (reference := find_reference(image)) and f"{reference.place}/".startswith(self._prefixes):
+                yield image, Repository(reference, push=True)
+
+    def _attach_approvals(self, case: Case) -> None:
+        mark = {_APPROVALS: case.request.digest}
+        with self._writing:
+            for image, repository in self._images_here(case):
+                bundle = self._host.published(case.request.digest).bundle
+                push_attachment(repository, image.digest, BUNDLE_TYPE, bundle, annotations=mark)
+                for each in approvals_of(case.ceremony, (logged.entry for logged in case.chain)):
+                    if each.key.is_plain:
+                        envelope = canonical_json(each.envelope.to_json())
+                        push_attachment(
+                            repository, image.digest, BUNDLE, each.bundle, annotations=_CONTENT | mark
+                        )
+                        add_signature(
+                            repository, image.digest, _ENVELOPE, envelope, _ATTESTATION | mark, suffix="att"
+                        )
+
+    def _attach_signatures(self, case: Case) -> None:
+        with self._host.log() as (state, _):
+            keys = _release_keys(state, case)
+        if not keys or not any(self._images_here(case)):
+            return
+        signed, mark = self._wait_for_signatures(case, keys), {_SIGNATURES: case.request.digest}
+        with self._writing:
+            for image, repository in self._images_here(case):
+                bundle = signed[image.uri].bundle.encode()
+                push_attachment(repository, image.digest, BUNDLE, bundle, annotations=_CONTENT | mark)
+                for each in signed[image.uri].signatures:
+                    annotations = mark | {_SIGNATURE: each.signature}
+                    add_signature(repository, each.digest, _SIMPLE, each.payload.encode(), annotations)
+
+    def _wait_for_signatures(self, case: Case, keys: Sequence[Key]) -> dict[str, _SignedImage]:
+        """A key at hand signs within moments.  What a dropped key signed may still lie there."""
+        end = time.monotonic() + (0 if case.request.digest in self._awaited else MAX_SIGNATURE_WAIT_SECONDS)
+        self._awaited.add(case.request.digest)
+        while True:
+            data = dict(self._host.published(case.request.digest).beside).get(_SIGNED_IMAGES)
+            signed = [*map(_SignedImage.read, Fields(json.loads(data)).objects("images"))] if data else []
+            if signed and any(map(signed[0].signatures[0].is_by, keys)):
+                self._awaited.discard(case.request.digest)
+                return {each.uri: each for each in signed}
+            if time.monotonic() >= end:
+                reason = "the release key has not signed it yet"
+                raise ExplainedError("image.unsigned", reason, "Once it has, its signatures are attached.")
+            time.sleep(0.1)
+
+    def _withdraw(self, outlet: str, case: Case) -> None:
+        """A registry that deletes nothing, or is away, must not keep anything else from being withdrawn."""
+        mark, failures = {outlet: case.request.digest}, []
+        with self._writing:
+            for image, repository in self._images_here(case):
+                steps = [partial(remove_signatures, repository, digest_text(each)) for each in image.subjects]
+                steps += [
+                    partial(remove_attachments, repository, image.digest, each)
+                    for each in (BUNDLE, BUNDLE_TYPE)
+                ]
+                try:
+                    for step in steps:
+                        step(mark)
+                except ExplainedError as failure:
+                    failures.append(failure)
+        if failures:
+            raise failures[0]
+
+
+def _release_keys(state: LogState, case: Case) -> list[Key]:
+    return [each.key for each in state.policy.release_keys if case.request.product in each.products]

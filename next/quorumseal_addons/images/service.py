@@ -1,0 +1,20 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The coordinator's service for the table ``[images]``."""
+
+import threading
+
+from quorumseal.cli.settings import reading_settings
+from quorumseal.seams.outlets import OutletHost
+
+
+def serve(host: OutletHost, stop: threading.Event) -> None:
+    with reading_settings(host.settings_file, "images") as fields:
+        prefixes = fields.texts("registries") if "registries" in fields else []
+    if prefixes:
+        from quorumseal_addons.images.publication import Registries
+
+        approvals, signatures = Registries(host, prefixes).outlets()
+        second = threading.Thread(target=signatures.follow, args=(stop,), daemon=True)
+        second.start()
+        approvals.follow(stop)
+        second.join()

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal verify --image``: an image, by the bundle that its registry keeps beside it."""
+
+import re
+from collections.abc import Iterable
+from datetime import datetime
+from typing import Final
+
+from quorumseal.cli.files import read_bytes
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.consumer.bundles import check_bundle_name
+from quorumseal.consumer.explanations import explaining
+from quorumseal.consumer.knowledge import Knowledge
+from quorumseal.consumer.verification import Demands, Verified, wanted_text
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject
+from quorumseal.kernel.files import File
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.status import VerifiedStatus
+from quorumseal.kernel.verifier import Question
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules.images import RequestedImage, digest_text, images_in, verify_without_files
+from quorumseal.rules.standing import applying_to
+from quorumseal.value import replace
+from quorumseal_addons.images.attachments import fetch_attachments
+from quorumseal_addons.images.errors import ImageError
+from quorumseal_addons.images.reference import Reference, find_reference, read_reference
+from quorumseal_addons.images.registry import Repository
+
+BUNDLE_TYPE: Final = "application/vnd.quorumseal.bundle.v1+json"
+MAX_VERIFICATION_SECONDS: Final = 20.0
+"""For all that a registry is asked about one image."""
+_IN_REGISTRY: Final = "the bundle in the registry"
+
+
+def judge_image(address: str, known: Knowledge, demands: Demands) -> Verified:
+    """Each person who may push can attach anything, so each bundle is judged alone."""
+    reference = read_reference(address)
+    repository = Repository(reference, seconds=MAX_VERIFICATION_SECONDS)
+    digest = repository.fetch_manifest(reference.wanted).digest
+    bundles: Iterable[bytes] = fetch_attachments(repository, digest, BUNDLE_TYPE)
+    if demands.bundle is not None:
+        with explaining(organisation=known.trust.organisation, document=demands.bundle):
+            bundles = [read_bytes(demands.bundle, MAX_DOCUMENT_BYTES)]
+    refusal: ExplainedError = ImageError(
+        "bundle.missing",
+        "its registry has no bundle for it",
+        "It may never have been released, or was taken back. If you have its bundle, name it with --bundle.",
+    )
+    for data in bundles:
+        try:
+            return _judge_by(data, address, digest, known, demands)
+        except ExplainedError as refused:
+            # Rubbish beside a bundle must not hide that its release is revoked.
+            refusal = refusal if refusal.code.startswith("release.") else refused
+    raise refusal
+
+
+def _judge_by(data: bytes, address: str, digest: str, known: Knowledge, demands: Demands) -> Verified:
+    at, source = demands.at, demands.bundle or _IN_REGISTRY
+    question = Question(
+        files=(),
+        product=demands.product,
+        version=demands.version,
+        allow_break_glass=demands.allow_break_glass,
+    )
+    with explaining(
+        organisation=known.trust.organisation,
+        document=demands.bundle or "bundle",
+        kind="a bundle",
+        now=at,
+        wanted=wanted_text(question),
+        path="it",
+    ):
+        release = verify_without_files(data, known.trust, question, status=known.status, at=at)
+        request = release.commit.ceremony.request
+        image, artifact = _match(request, read_reference(address), digest, renamed=demands.renamed)
+        if known.status is not None:
+            _check_not_revoked(replace(request, artifacts=image.subjects), known.status, at)
+        if demands.bundle is not None and not demands.renamed:
+            check_bundle_name(demands.bundle, request)
+        verified = Verified(
+            files=(File(path=address, sha256=artifact.digest.sha256),),
+            bundle=source,
+            release=replace(release, artifacts=(artifact,)),
+            known=known,
+            revocations_known_until=known.revocations_until(at),
+        )
+        require(demands.allow_drill or not verified.is_drill, "release.drill")
+    return verified
+
+
+def _match(
+    request: Request, asked: Reference, digest: str, *, renamed: bool
+) -> tuple[RequestedImage, Subject]:
+    """Names count as those of files do: one image must not pass for another, nor an old one for a new one."""
+    release = f"{request.product} {request.version}"
+    images = [(each, found) for each in images_in(request.artifacts) if (found := find_reference(each))]
+    called = (
+        [each for each in images if each[1].place == asked.place]
+        or [each for each in images if each[1].repository == asked.repository]
+        or [each for each in images if _last_part(each[1]) == _last_part(asked)]  # a mirror's prefix
+    )
+    for image, approved in (*called, *images):
+        for artifact in (each for each in image.subjects if digest_text(each) == digest):
+            is_honest = (image, approved) in called and _is_honest(asked.tag, approved.tag, request.version)
+            require(renamed or is_honest, "artifact.renamed", release=release, name=image.address)
+            return image, artifact
+    raise Refusal("artifact.other", release=release)
+
+
+def _last_part(reference: Reference) -> str:
+    return reference.repository.rpartition("/")[2]
+
+
+def _is_honest(tag: str, approved_tag: str, version: str) -> bool:
+    """Whether a tag promises no other version: ``1.0`` and ``release-1.0`` fit 1.0.3, ``latest`` fits any."""
+    if tag == approved_tag or not re.match(r"v?[0-9]|.*[0-9]\.[0-9]", tag):
+        return True
+    said, right = (re.sub("^[^0-9]*", "", text) for text in (tag, version))
+    return f"{right}.".startswith(f"{said}.")
+
+
+def _check_not_revoked(request: Request, status: VerifiedStatus, at: datetime) -> None:
+    """V6, for the bytes of an image and of its platforms, under whichever version they were stopped."""
+    stops = [each.revocation for each in applying_to(request, status.revocations, at=at) if each.revocation]
+    for each in sorted(stops, key=lambda each: (each.until is not None, each.version)):
+        release = f"{each.product} {each.version}"
+        if each.until is None:
+            raise Refusal("release.revoked", release=release)
+        raise Refusal("release.held", release=release, until=each.until)

@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The images of a request, as their registries have them now: a tag can move."""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.documents import Subject
+from quorumseal.record.findings import Finding
+from quorumseal.record.marks import Mark
+from quorumseal.rules.images import RequestedImage, images_in
+from quorumseal.seams.images import ImageDescription, WantedImage, describe
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.value import Value
+
+_OTHER_IMAGE: Final = "is another image than was requested"
+
+
+class SeenImage(Value):
+    """What was requested, and what the registry said."""
+
+    requested: RequestedImage
+    described: ImageDescription
+
+    @property
+    def matches(self) -> bool:
+        """With all its platforms and no more: each digest in a request gets approved."""
+        return set(self.described.artifacts) == set(self.requested.subjects)
+
+    @property
+    def objection(self) -> str | None:
+        """Why nobody may approve it."""
+        if trouble := self.described.trouble:
+            return None if trouble.is_away else f"cannot be approved: {trouble.reason}"
+        return None if self.matches else _OTHER_IMAGE
+
+
+def name_images(addresses: Sequence[str]) -> tuple[SeenImage, ...]:
+    """Return the images that a requester's tags name now."""
+    described = describe([WantedImage(address=each) for each in addresses])
+    for each in described:
+        if each.trouble:
+            raise each.trouble.explain()
+    return tuple(SeenImage(requested=images_in(each.artifacts)[0], described=each) for each in described)
+
+
+def look_at_images(artifacts: Sequence[Subject], released: Sequence[Subject]) -> tuple[SeenImage, ...]:
+    images, before = images_in(artifacts), {each.name: each.digest for each in images_in(released)}
+    wanted = [
+        WantedImage(address=each.address, name=each.name, before=before.get(each.name)) for each in images
+    ]
+    return tuple(
+        SeenImage(requested=image, described=described)
+        for image, described in zip(images, describe(wanted), strict=True)
+    )
+
+
+def find_in_images(images: Sequence[SeenImage], *, missing: str, other: str) -> Iterator[Finding]:
+    """The last two are the codes that files have for the same."""
+    for each in images:
+        address = each.requested.address
+        if objection := each.objection:
+            says = "What the registry has is not the requested image, or cannot be approved"
+            yield Finding(code=other, mark=Mark.ALARM, says=says, quotes=(address, objection))
+        elif trouble := each.described.trouble:
+            quotes = address, trouble.reason, trouble.next_step
+            yield Finding(code=missing, mark=Mark.WARNING, says="An image was not checked", quotes=quotes)
+        else:
+            says = "The image matches, but comes from where the requester says"
+            yield Finding(code="in-registry", mark=Mark.UNKNOWN, says=says, quotes=(address,))
+            yield from each.described.findings
+
+
+def check_images(images: Sequence[SeenImage], reject_command: str | None) -> None:
+    for each in images:
+        if each.objection:
+            why = each.described.trouble.explain().reason if each.described.trouble else ""
+            what = f"cannot be approved ({why})" if why else _OTHER_IMAGE
+            reason = f"Nothing was signed: {as_word(each.requested.address)} {what}"
+            next_step = "Ask the requester why, or reject it:" if reject_command else "Name the image again."
+            raise ExplainedError("artifact.other", reason, next_step, command=reject_command or "")

@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What vouches for an image lies beside it while its release stands."""
+
+import json
+from base64 import b64encode
+
+import pytest
+
+from quorumseal.kernel.policy import Action, ReleaseKey
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.sigstore import BUNDLE
+from quorumseal.rules.images import digest_text, images_in
+from quorumseal_addons.images import publication
+from quorumseal_addons.images.attachments import fetch_attachments
+from quorumseal_addons.images.verification import BUNDLE_TYPE
+from tests.images.site import Site
+from tests.images.small_registry import Reply
+from tests.stage.keys import key, secret
+
+pytestmark = pytest.mark.slow
+
+
+def attached(site: Site, asked: Request) -> tuple[int, ...]:
+    """Count our bundles, Sigstore's, and the layers under cosign's two tags."""
+    repository, digest = site.registry.repository(), digest_text(asked.artifacts[0])
+    tags = (repository.find_manifest(f"{digest.replace(':', '-')}.{end}") for end in ("att", "sig"))
+    kinds = (len([*fetch_attachments(repository, digest, kind)]) for kind in (BUNDLE_TYPE, BUNDLE))
+    return (*kinds, *(len(each.read()["layers"]) if each else 0 for each in tags))
+
+
+def sign(site: Site, asked: Request, label: str) -> None:
+    (image,), signature = images_in(asked.artifacts), b64encode(secret(label).sign(b"{}")).decode()
+    simple = [
+        {"digest": digest_text(each), "payload": "{}", "signature": signature} for each in image.subjects
+    ]
+    signed = {"uri": image.uri, "digest": image.digest, "bundle": "{}", "signatures": simple}
+    site.host.put_beside(
+        "signatures", "widget@1.0", {"images.json": json.dumps({"images": [signed]}).encode()}
+    )
+
+
+@pytest.mark.parametrize("lists_referrers", [True, False])
+def test_a_revocation_withdraws_all_of_its_release_and_nothing_else(
+    site: Site, lists_referrers: bool
+) -> None:
+    site.registry.lists_referrers = lists_referrers
+    first, second = (site.commit(version, site.push(version)) for version in ("1.0", "1.1"))
+    assert not site.work()
+    assert attached(site, first) == (1, 2, 2, 0)
+    site.commit("1.0", first.artifacts, Action.REVOKE)
+    assert not site.work()
+    assert (attached(site, first), attached(site, second)) == ((0, 0, 0, 0), (1, 2, 2, 0))
+
+
+def test_the_coordinator_writes_only_where_its_settings_say(site: Site) -> None:
+    site.prefix += "/wid"
+    site.commit("1.0", site.push("1.0"))
+    site.registry.heard.clear()
+    assert (site.work(), site.registry.heard) == ([], [])
+
+
+def test_a_registry_that_is_busy_or_deletes_nothing_is_named_until_the_approvals_are_gone(site: Site) -> None:
+    asked = site.commit("1.0", site.push("1.0"))
+    site.work()
+    site.commit("1.0", asked.artifacts, Action.REVOKE)
+    site.registry.lies[f"GET /v2/widget/referrers/{digest_text(asked.artifacts[0])}"] = Reply(503)
+    assert "status 503" in site.work()[0]
+    site.registry.lies, site.registry.deletes = {}, False
+    assert "does not delete" in site.work()[0]
+    assert attached(site, asked) == (1, 2, 0, 0)
+    site.registry.deletes = True
+    assert (site.work(), attached(site, asked)) == ([], (0, 0, 0, 0))
+
+
+def test_signatures_follow_when_the_listed_key_has_made_them_and_go_with_it(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def list_keys(*keys: ReleaseKey) -> None:
+        proposal = site.served.propose(release_keys=keys)
+        site.served.writer.run(lambda batch: batch.step.adopt(proposal)).result()
+        site.served.witness()
+
+    monkeypatch.setattr(publication, "MAX_SIGNATURE_WAIT_SECONDS", 0)
+    list_keys(ReleaseKey(key=key("release"), products=frozenset({"widget"})))
+    asked = site.commit("1.0", site.push("1.0"))
+    sign(site, asked, "dropped")
+    assert "has not signed it yet" in site.work()[0]
+    assert attached(site, asked) == (1, 2, 2, 0)
+    sign(site, asked, "release")
+    assert (site.work(), attached(site, asked)) == ([], (1, 3, 2, 1))
+    list_keys()
+    assert (site.work(), attached(site, asked)) == ([], (1, 2, 2, 0))

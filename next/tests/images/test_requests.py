@@ -1,0 +1,94 @@
+# SPDX-License-Identifier: Apache-2.0
+"""People ask for an image, and approve what its registry has."""
+
+import pytest
+
+from quorumseal.rules.images import digest_text
+from quorumseal.seams.images import WantedImage, describe
+from quorumseal.value import replace
+from quorumseal_addons.images.description import describe_all
+from quorumseal_addons.images.image import hash_of
+from tests.images.small_image import small_image
+from tests.images.small_registry import Reply, SmallRegistry, small_registry
+from tests.stage.people import People
+
+pytestmark = pytest.mark.slow
+
+
+def test_an_image_goes_from_the_request_to_a_command_that_verifies_it(
+    people: People, registry: SmallRegistry
+) -> None:
+    made, address = small_image(), f"{registry.host}/widget:1.0"
+    made.place(registry, "1.0")
+    assert address in people.run("rita", f"start widget@1.0 --image {address} --yes").text
+    names = [each.name for each in people.cases()[0].request.artifacts]
+    assert names == ["widget", "widget/linux-amd64", "widget/linux-arm64"]
+    shown = people.run("alice", "approve widget@1.0 --yes").text
+    for part in ("to release 1 image", address, "widget, linux/arm64", "User: 1000"):
+        assert part in shown
+    people.run("carol", "approve widget@1.0 --yes")
+    people.office.look()
+    fetched = people.run("rita", "fetch widget@1.0")
+    assert f"--image {registry.host}/widget@{made.digest}" in fetched.out
+    assert "is widget 1.0" in people.paste("rita", fetched).text
+
+    small_image("1.1", config={"config": {"User": "0"}}).place(registry, "1.1")
+    people.run("rita", f"start widget@1.1 --image {registry.host}/widget:1.1 --yes")
+    assert "User: 0 (was 1000)" in people.run("alice", "review widget@1.1").text
+
+
+def test_no_option_approves_another_image_than_the_registry_has(
+    people: People, registry: SmallRegistry
+) -> None:
+    small_image().place(registry, "good")
+    small_image(manifest={"layers": [1]}).place(registry, "broken")
+    small_image("evil").place(registry, "moved")
+    (good,) = describe_all([WantedImage(address=f"{registry.host}/widget:good")])
+    hidden = replace(good.artifacts[1], name="widget/linux-s390x", digest=hash_of(small_image("evil").digest))
+    forged = {
+        "1.0": (*good.artifacts, hidden),
+        "1.1": good.artifacts[:2],
+        "1.2": tuple(replace(each, uri=f"oci://{registry.host}/widget:moved") for each in good.artifacts),
+        "1.3": tuple(replace(each, uri=f"oci://{registry.host}/widget:broken") for each in good.artifacts),
+        "1.4": tuple(replace(each, uri="file:///etc/passwd") for each in good.artifacts),
+        "1.5": tuple(replace(each, uri=f"{registry.host}/widget:good") for each in good.artifacts),
+    }
+    for version, artifacts in forged.items():
+        people.office.ask(version=version, artifacts=artifacts)
+        line = f"approve widget@{version} --yes --despite other-bytes,files-missing --why Because."
+        assert people.refused("alice", line).code == "artifact.other"
+    assert "cannot be approved" in people.run("alice", "review widget@1.3").text
+    registry.heard.clear()
+    people.run("alice", "reject widget@1.3 --why No. --yes")
+    assert not registry.heard
+
+
+def test_an_image_that_nobody_could_look_at_is_a_warning(people: People, registry: SmallRegistry) -> None:
+    small_image().place(registry, "1.0")
+    people.run("rita", f"start widget@1.0 widget.tar.gz --image {registry.host}/widget:1.0 --yes")
+    registry.lies["GET /v2/widget/manifests/1.0"] = Reply(503)
+    refused = people.refused("alice", "approve widget@1.0 --yes")
+    assert "An image was not checked" in refused.text
+    assert "despite 1 warning" in people.paste("alice", refused).text
+
+
+def test_a_requester_hears_why_an_image_cannot_be_asked_for(people: People, registry: SmallRegistry) -> None:
+    small_image().place(registry, "1.0")
+    start, image = "start widget@1.0 --yes --image", f"{registry.host}/widget"
+    assert people.refused("rita", f"{start} {image}:2.0").code == "image.unknown"
+    assert people.refused("rita", f"{start} Widget", ends=2).code == "image.reference"
+    assert (
+        people.refused("rita", f"{start} {image}:1.0 --image {image}:1.0", ends=2).code == "usage.arguments"
+    )
+
+
+def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(registry: SmallRegistry) -> None:
+    with small_registry() as second:
+        made = small_image(platforms=["linux/amd64"])
+        for each in (registry, second):
+            made.place(each, "1.0")
+        wanted = [WantedImage(address=f"{each.host}/widget:1.0") for each in (registry, second)]
+        found = [(each.artifacts[0].name, digest_text(each.artifacts[0])) for each in describe(wanted)]
+    assert found == [(f"{each.host.replace(':', '-')}/widget", made.digest) for each in (registry, second)]
+    for modules in ((), ("no.such.module",), ("this",)):
+        assert {each.trouble and each.trouble.is_away for each in describe(wanted, modules)} == {True}
