@@ -5,7 +5,7 @@ from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
 from quorumseal.rules.notes import Evidence, Report
 from tests.pages.showroom import FOUNDED
-from tests.stage.documents import subject
+from tests.stage.documents import sign, subject
 from tests.stage.records import CarefulOffice
 
 RUN = "window.ran=1"
@@ -32,7 +32,8 @@ def office_that_says(texts: tuple[str, ...]) -> CarefulOffice:
     )
     evidence = (Evidence(name="tests.xml", attachment=office.attach(all_of_them)),)
     notes = office.because(all_of_them, evidence=evidence)
-    asked = office.ask(action="break-glass", artifacts=files, notes=notes)
+    asked = office.draft(action="break-glass", artifacts=files, notes=notes)
+    office.force("statement", sign(asked, "rita").to_json(), asked)  # no coordinator of ours takes such names
     found = (
         Finding(code=f"c{n}", mark=Mark.ALARM, says=each, quotes=(each,)) for n, each in enumerate(texts)
     )
