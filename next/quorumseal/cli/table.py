@@ -106,10 +106,13 @@ COORDINATOR_SERVICES: Final[tuple[str, ...]] = (
     "quorumseal_addons.notifications.service",
     "quorumseal_addons.pages.service",
     "quorumseal_addons.images.service",
+    "quorumseal_addons.timestamps.service",
 )
 PASSKEY_INVITERS: Final[tuple[str, ...]] = ()
 IMAGE_READERS: Final[tuple[str, ...]] = ("quorumseal_addons.images.description",)
 IMAGE_VERIFIERS: Final[tuple[str, ...]] = ("quorumseal_addons.images.verification",)
 """At most one, with ``judge_image(address, known, demands)``."""
+TIMESTAMP_VERIFIERS: Final[tuple[str, ...]] = ("quorumseal_addons.timestamps.demand",)
+"""At most one, with ``open_timestamp(verified, root_file)``."""
 FOLDERS_BESIDE: Final = ("approvals", "signatures", "timestamps")
 """What add-ons may publish beside a bundle, as ``PRODUCT@VERSION.FOLDER``."""

@@ -11,7 +11,7 @@ from typing import TypeAlias
 from quorumseal.artifacts.digests import find_files, hash_files
 from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import Exit, ExplainedError, exit_code_of
-from quorumseal.cli.table import IMAGE_VERIFIERS
+from quorumseal.cli.table import IMAGE_VERIFIERS, TIMESTAMP_VERIFIERS
 from quorumseal.consumer.bundles import check_bundle_name, find_bundles
 from quorumseal.consumer.explanations import explaining
 from quorumseal.consumer.knowledge import Knowledge, add_status_beside, gather_knowledge
@@ -23,7 +23,7 @@ from quorumseal.kernel.verifier import Question, VerifiedRelease
 from quorumseal.refusal import require
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Progress, no_progress
-from quorumseal.value import Value
+from quorumseal.value import Value, replace
 
 AnyPath: TypeAlias = str | os.PathLike[str]
 
@@ -40,6 +40,8 @@ class Demands(Value):
     allow_drill: bool
     offline: bool
     at: datetime
+    require_timestamp: str | None = None
+    """The file with the root certificate of a timestamp authority."""
 
     def __post_init__(self) -> None:
         if "" in (self.product, self.version):
@@ -55,6 +57,8 @@ class Verified(Value):
     known: Knowledge
     revocations_known_until: datetime | None
     """Up to when witnesses confirm that it is not revoked; None if no status file tells."""
+    timestamped_at: datetime | None = None
+    """By when its commit existed; None unless a timestamp was demanded."""
 
     @property
     def request(self) -> Request:
@@ -95,6 +99,7 @@ def verify(
     allow_break_glass: bool = False,
     allow_drill: bool = False,
     offline: bool = False,
+    require_timestamp: AnyPath | None = None,
     at: datetime | None = None,
 ) -> Verified:
     """Return the release that these files or folders are, as ``quorumseal verify`` does; print nothing.
@@ -112,6 +117,7 @@ def verify(
         allow_break_glass=allow_break_glass,
         allow_drill=allow_drill,
         offline=offline,
+        require_timestamp=None if require_timestamp is None else os.fspath(require_timestamp),
         at=at or datetime.now(UTC),
     )
     return verify_paths([os.fspath(path) for path in paths], os.fspath(trust), demands, no_progress)
@@ -138,10 +144,10 @@ def judge_image(address: str, known: Knowledge, demands: Demands) -> Verified:
         raise ExplainedError("usage.install", "This Quorumseal reads no images", "Install all of it.")
     try:
         verified: Verified = import_module(IMAGE_VERIFIERS[0]).judge_image(address, known, demands)
+        return _with_timestamp(verified, demands)
     except ExplainedError as refusal:
         refusal.warnings += known.warnings
         raise
-    return verified
 
 
 def judge(files: tuple[File, ...], beside: str, known: Knowledge, demands: Demands) -> Verified:
@@ -159,10 +165,19 @@ def judge(files: tuple[File, ...], beside: str, known: Knowledge, demands: Deman
             require(bool(bundles), "bundle.missing")
             verified = _try_in_turn(bundles, question, known, demands.at)
             require(demands.allow_drill or not verified.is_drill, "release.drill")
-        return verified
+        return _with_timestamp(verified, demands)
     except ExplainedError as refusal:
         refusal.warnings += known.warnings
         raise
+
+
+def _with_timestamp(verified: Verified, demands: Demands) -> Verified:
+    if demands.require_timestamp is None:
+        return verified
+    if not TIMESTAMP_VERIFIERS:
+        raise ExplainedError("usage.install", "This Quorumseal reads no timestamps", "Install all of it.")
+    at: datetime = import_module(TIMESTAMP_VERIFIERS[0]).open_timestamp(verified, demands.require_timestamp)
+    return replace(verified, timestamped_at=at)
 
 
 def folder_of(path: str) -> str:

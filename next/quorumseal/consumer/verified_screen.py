@@ -30,6 +30,10 @@ def draw_verified(screen: Screen, verified: Verified, paths: Sequence[str]) -> N
         return f"{name} (by passkey)" if name in release.tally.by_passkey else name
 
     screen.facts((each.role, ", ".join(map(person, each.signers))) for each in release.tally.seats)
+    if stamped := verified.timestamped_at:
+        screen.say(
+            Mark.PROVED, f"It was approved no later than {time_text(stamped)}, says the timestamp authority"
+        )
     if waivers := verified.request.waivers:
         screen.say(Mark.WARNING, f"They waived these checks: {', '.join(sorted(waivers))}")
     for file, artifact in zip(verified.files, release.artifacts, strict=True):
@@ -92,6 +96,7 @@ def verified_json(verified: Verified) -> dict[str, object]:
         "seats": {each.role: each.signers for each in release.tally.seats},
         "bundle": verified.bundle,
         "policy": release.commit.ceremony.policy.digest,
+        **({"timestamped_at": instant_text(verified.timestamped_at)} if verified.timestamped_at else {}),
     }
 
 

@@ -44,6 +44,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("--allow-break-glass", action="store_true", help="accept an emergency release by fewer people")
     add("--allow-drill", action="store_true", help="accept what quorumseal try has released")
     add("--offline", action="store_true", help="do not fetch the trust file's status_url")
+    add("--require-timestamp", metavar="FILE", help="demand one by the authority with this root")
     add_at_option(parser)
     add("--manifest", metavar="FILE", help="verify all files in this list, in place of paths")
     add("--junit", metavar="FILE", help="with --manifest: write the results as JUnit XML")
@@ -64,6 +65,7 @@ def run(arguments: Namespace) -> int:
         allow_break_glass=arguments.allow_break_glass,
         allow_drill=arguments.allow_drill,
         offline=arguments.offline,
+        require_timestamp=arguments.require_timestamp,
         at=arguments.at or datetime.now(UTC),
     )
     if arguments.image is not None and (arguments.paths or arguments.manifest is not None):

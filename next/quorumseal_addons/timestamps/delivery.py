@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Asks the authority about the commit of each release that stands.  No bundle waits for it."""
+
+import secrets
+import threading
+from pathlib import Path
+from typing import Final, Self
+
+from cryptography.x509 import Certificate
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.cases import Case
+from quorumseal.seams.http_calls import HttpAddress, HttpClient, NoAnswerError, read_http_address
+from quorumseal.seams.outlets import OutletHost
+from quorumseal.seams.releases import publish_beside
+from quorumseal.value import Value
+from quorumseal_addons.timestamps.tokens import (
+    ADD_ON,
+    ANSWER_FILE,
+    MAX_ANSWER_BYTES,
+    load_root,
+    open_answer,
+    write_question,
+)
+
+MAX_CALL_SECONDS: Final = 10.0
+_COMMIT_FILE: Final = "commit.json"
+"""For ``openssl ts -verify``.  Our own verifier takes the commit from the bundle."""
+_NONCE_BITS: Final = 128
+_HEADERS: Final = {"Content-Type": "application/timestamp-query", "Accept": "application/timestamp-reply"}
+
+
+class Authority(Value):
+    """Where it answers, and by what it is known."""
+
+    address: HttpAddress
+    root: Certificate
+    seconds: float = MAX_CALL_SECONDS
+
+    @classmethod
+    def read(cls, fields: Fields, folder: Path) -> Self:
+        try:
+            address = read_http_address(fields.text("url"))
+        except ValueError:
+            raise fields.invalid_field("url", "an address with http or https") from None
+        return cls(address=address, root=load_root(str(folder / fields.text("root"))))
+
+    def fetch_answer(self, message: bytes) -> bytes:
+        nonce, client = secrets.randbits(_NONCE_BITS), HttpClient(seconds=self.seconds, use_proxy=True)
+        try:
+            question = write_question(message, nonce)
+            answer = client.call("POST", self.address, _HEADERS, question, max_bytes=MAX_ANSWER_BYTES)
+        except NoAnswerError as error:
+            raise self._out_of_reach(str(error)) from None
+        if answer.status != 200:
+            raise self._out_of_reach(f"status {answer.status}")
+        return open_answer(answer.body, message, self.root, nonce=nonce).answer
+
+    def _out_of_reach(self, why: str) -> ExplainedError:
+        next_step = "It is asked again. See that [timestamps] names it rightly, and that it can be reached."
+        return ExplainedError(
+            "timestamp.unreachable", f"{self.address.host} gives no timestamp ({why})", next_step
+        )
+
+
+def deliver_timestamps(host: OutletHost, authority: Authority, stop: threading.Event) -> None:
+    publish_beside(host, ADD_ON, lambda case: make_files(host, authority, case), stop)
+
+
+def make_files(host: OutletHost, authority: Authority, case: Case) -> dict[str, bytes]:
+    """The first answer is kept: after a hold, a new one would prove less."""
+    commit = case.chain[-1].entry.data
+    paper = f"answer {digest_of(commit)}"
+    if (answer := host.recall(ADD_ON, paper)) is None:
+        host.remember(ADD_ON, paper, answer := authority.fetch_answer(commit))
+    return {_COMMIT_FILE: commit, ANSWER_FILE: answer}

@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""As much of DER (ITU-T X.690) as a timestamp needs."""
+
+from typing import Final, NamedTuple
+
+INTEGER: Final = 0x02
+OCTET_STRING: Final = 0x04
+GENERALIZED_TIME: Final = 0x18
+SEQUENCE: Final = 0x30
+_LONG_FORM: Final = 0x80
+_HIGH_TAG: Final = 0x1F
+_MAX_LENGTH_BYTES: Final = 4
+
+
+class DerElement(NamedTuple):
+    """One element of ITU-T X.690."""
+
+    tag: int
+    content: bytes
+
+
+def encode_der(tag: int, content: bytes) -> bytes:
+    size = len(content)
+    if size < _LONG_FORM:
+        return bytes((tag, size)) + content
+    digits = size.to_bytes((size.bit_length() + 7) // 8)
+    return bytes((tag, _LONG_FORM | len(digits))) + digits + content
+
+
+def read_der_elements(data: bytes) -> list[DerElement]:
+    """Return all elements; raise a ValueError if the bytes are anything else."""
+    found, at = [], 0
+    while at < len(data):
+        tag, content, size = _read_first_element(data[at:])
+        found.append(DerElement(tag, content))
+        at += size
+    return found
+
+
+def read_der_element(data: bytes, tag: int) -> bytes:
+    """Return the content of the only element; raise a ValueError if the bytes are anything else."""
+    found = read_der_elements(data)
+    if len(found) != 1 or found[0].tag != tag:
+        raise ValueError(f"expected one element of tag {tag:#04x}, got {len(found)}")
+    return found[0].content
+
+
+def _read_first_element(data: bytes) -> tuple[int, bytes, int]:
+    tag, size, start = data[0], data[1] if len(data) > 1 else len(data), 2
+    if tag & _HIGH_TAG == _HIGH_TAG:
+        raise ValueError("expected a tag of one byte, got a longer one")
+    if size >= _LONG_FORM:
+        start += size - _LONG_FORM
+        digits = data[2:start]
+        if not 1 <= len(digits) <= _MAX_LENGTH_BYTES or len(data) < start:
+            raise ValueError("expected a length of 1 to 4 bytes, got another")
+        size = int.from_bytes(digits)
+    content = data[start : start + size]
+    if len(content) != size or not data.startswith(encode_der(tag, content)):
+        raise ValueError("expected an element in DER, got one that is cut short or has another length")
+    return tag, content, start + size
+
+
+def read_sequence(data: bytes) -> list[DerElement]:
+    return read_der_elements(read_der_element(data, SEQUENCE))

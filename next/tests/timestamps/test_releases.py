@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""From the coordinator's question to the consumer's demand."""
+
+import json
+import sys
+import threading
+from contextlib import closing
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+import quorumseal
+import quorumseal_addons.timestamps
+from coordinator.publication.publisher import Publisher
+from coordinator.server.host import CoordinatorHost
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.documents import read_file
+from quorumseal.kernel.verifier import Bundle
+from quorumseal.rules.cases import load_case
+from quorumseal.seams.host import start_services
+from quorumseal.seams.http_calls import read_http_address
+from quorumseal_addons.timestamps import der
+from quorumseal_addons.timestamps.delivery import Authority, make_files
+from quorumseal_addons.timestamps.tokens import write_question
+from tests.stage.documents import ARTIFACT
+from tests.stage.downloads import Downloads
+from tests.stage.served import Served, wait_until
+from tests.timestamps.authorities import LyingAuthority, RealAuthority, openssl, openssl_needed
+
+pytestmark = openssl_needed
+ANSWER = "widget@1.0.timestamps/commit.tsr"
+
+
+@pytest.mark.slow
+def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later(tmp_path: Path) -> None:
+    real, stop, settings = RealAuthority(tmp_path), threading.Event(), tmp_path / "coordinator.toml"
+    real.status, web = 503, tmp_path / "web"
+    with (
+        real.serving() as url,
+        Served(str(tmp_path / "log.sqlite")) as served,
+        closing(Publisher(served.writer, [web])) as publisher,
+    ):
+        settings.write_text(f'[timestamps]\nurl = "{url}"\nroot = "root.pem"')
+        publisher.start()
+        host = CoordinatorHost(served.writer, publisher, settings)
+        (service,) = start_services(["quorumseal_addons.timestamps.service"], host, stop)
+        asked = served.approve(served.ask())
+        served.witness()
+        wait_until(publisher.obstacles)
+        published = host.published(asked.digest)
+        assert published.places
+        assert "gives no timestamp (status 503)" in published.undelivered[0].trouble
+        real.status = 200
+        wait_until((web / ANSWER).exists)
+        stop.set()
+        service.join()
+        with host.log() as (_, history):
+            case = load_case(history, asked.digest)
+        again = make_files(host, Authority(address=read_http_address(url), root=real.root.certificate), case)
+    assert again["commit.tsr"] == (web / ANSWER).read_bytes()
+    commit = (web / ANSWER).with_name("commit.json")
+    assert commit.read_bytes() == read_file(published.bundle, Bundle).entries[-1].data
+    openssl("ts", "-verify", "-data", commit, "-in", web / ANSWER, "-CAfile", real.root.pem)
+
+
+def test_an_old_answer_is_not_taken_for_the_one_to_this_question(tmp_path: Path) -> None:
+    real = RealAuthority(tmp_path)
+    real.lie = real.answer(write_question(b"commit", 1))
+    with real.serving() as url, pytest.raises(ExplainedError, match="another question"):
+        Authority(address=read_http_address(url), root=real.root.certificate).fetch_answer(b"commit")
+
+
+def test_a_consumer_who_demands_a_timestamp_takes_only_one_of_this_commit_by_their_authority(
+    tmp_path: Path,
+) -> None:
+    (tmp_path / "other").mkdir()
+    here, clock, other = Downloads(tmp_path), LyingAuthority(tmp_path), LyingAuthority(tmp_path / "other")
+    commit, demand = read_file(here.bundle, Bundle).entries[-1], f"--require-timestamp {clock.root.pem.name}"
+    here.put("list.json", json.dumps({"artifacts": [{"type": "file", "path": ARTIFACT}]}).encode())
+    assert here.answer(f"{ARTIFACT} {demand}") == (3, "timestamp.missing")
+    assert here.answer(f"--manifest list.json {demand}") == (3, "timestamp.missing")
+    assert here.answer(f"{ARTIFACT} --require-timestamp ''")[0] == 2
+    with pytest.raises(quorumseal.Refusal, match="no timestamp"):
+        quorumseal.verify(
+            tmp_path / ARTIFACT,
+            trust=tmp_path / "trust.json",
+            require_timestamp=clock.root.pem,
+            at=here.acme.now,
+        )
+    later = commit.at.replace(hour=23, minute=30, second=0, microsecond=0)
+    for token, expected in (
+        (other.token(commit.data, later), (3, "timestamp.authority")),
+        (clock.token(b"another commit", later), (3, "timestamp.imprint")),
+        (clock.token(commit.data, later, timedelta(minutes=1)), (0, None)),
+    ):
+        here.put(ANSWER, der.encode_der(der.SEQUENCE, bytes.fromhex("3003020100") + token))
+        assert here.answer(f"{ARTIFACT} {demand}") == expected
+        assert here.answer() == (0, None)
+    assert "23:31 UTC, says the timestamp authority" in here.verify(f"{ARTIFACT} {demand}").text
+    assert here.verify(f"{ARTIFACT} {demand} --json").json["timestamped_at"].endswith("T23:31:00.000Z")
+
+
+def test_without_library_or_add_on_the_demand_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    here, line = Downloads(tmp_path), f"{ARTIFACT} --require-timestamp root.pem"
+    monkeypatch.delattr(quorumseal_addons.timestamps, "tokens")
+    monkeypatch.setitem(sys.modules, "quorumseal_addons.timestamps.tokens", None)
+    assert here.answer(line) == (2, "usage.install")
+    monkeypatch.setattr("quorumseal.consumer.verification.TIMESTAMP_VERIFIERS", ())
+    assert here.answer(line) == (2, "usage.install")
