@@ -81,6 +81,13 @@ COMMANDS: Final = {
         "quorumseal_addons.inspect.compare_command", "show what is new in an artifact", "compared"
     ),
 
+    "export policy": Command(
+        "quorumseal_addons.exports.policy_command", "let Kyverno, cosign or podman demand the same"
+    ),
+    "export approvals": Command(
+        "quorumseal_addons.exports.approvals_command", "write a bundle's approvals for cosign and openssl"
+    ),
+
     "audit ask": Command(f"{_AUDIT}.ask_command", "answer an auditor's question"),
     "audit check": Command(f"{_AUDIT}.check_command", "replay the log or a pack: was any rule bent?"),
     "audit export": Command(f"{_AUDIT}.export_command", "write an audit pack, or stream new entries"),
@@ -94,6 +101,7 @@ GROUPS: Final = {
     "key": "replace or block a key",
     "coordinator": "run the server",
     "release-key": "sign approved releases for other tools",
+    "export": "write files for other tools",
     "audit": "inspect the log",
 }
 """The first words of commands that have two."""
@@ -107,6 +115,7 @@ COORDINATOR_SERVICES: Final[tuple[str, ...]] = (
     "quorumseal_addons.pages.service",
     "quorumseal_addons.images.service",
     "quorumseal_addons.timestamps.service",
+    "quorumseal_addons.exports.service",
 )
 PASSKEY_INVITERS: Final[tuple[str, ...]] = ()
 IMAGE_READERS: Final[tuple[str, ...]] = ("quorumseal_addons.images.description",)

@@ -75,7 +75,7 @@ def _judge_by(data: bytes, address: str, digest: str, known: Knowledge, demands:
         request = release.commit.ceremony.request
         image, artifact = _match(request, read_reference(address), digest, renamed=demands.renamed)
         if known.status is not None:
-            _check_not_revoked(replace(request, artifacts=image.subjects), known.status, at)
+            check_not_revoked(replace(request, artifacts=image.subjects), known.status, at)
         if demands.bundle is not None and not demands.renamed:
             check_bundle_name(demands.bundle, request)
         verified = Verified(
@@ -120,8 +120,8 @@ def _is_honest(tag: str, approved_tag: str, version: str) -> bool:
     return f"{right}.".startswith(f"{said}.")
 
 
-def _check_not_revoked(request: Request, status: VerifiedStatus, at: datetime) -> None:
-    """V6, for the bytes of an image and of its platforms, under whichever version they were stopped."""
+def check_not_revoked(request: Request, status: VerifiedStatus, at: datetime) -> None:
+    """V6, for the bytes of all its artifacts, under whichever version they were stopped."""
     stops = [each.revocation for each in applying_to(request, status.revocations, at=at) if each.revocation]
     for each in sorted(stops, key=lambda each: (each.until is not None, each.version)):
         release = f"{each.product} {each.version}"

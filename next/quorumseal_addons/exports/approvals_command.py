@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal export approvals``."""
+
+import sys
+from argparse import ArgumentParser, Namespace
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+
+from quorumseal.cli.files import read_bytes, replace_file
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.consumer.explanations import explaining
+from quorumseal.consumer.knowledge import Knowledge, add_status_beside, gather_knowledge
+from quorumseal.consumer.verification import folder_of
+from quorumseal.consumer.verified_screen import revocations_line
+from quorumseal.kernel.ceremony import Ceremony
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file
+from quorumseal.kernel.statements import Approval, Request
+from quorumseal.kernel.verifier import Bundle, Question
+from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE
+from quorumseal.proofs.signatures.keys import Scheme
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import require
+from quorumseal.rules.images import images_in, verify_without_files
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.words import names_text
+from quorumseal_addons.exports.approval_files import bare_files, files_for_cosign
+from quorumseal_addons.images.approvals import SignedApproval, approvals_of
+from quorumseal_addons.images.verification import check_not_revoked
+
+ABOUT: Final = """\
+Verify a bundle, and write each approval as files that cosign, openssl or
+ssh-keygen can check. For those tools one approval is enough.
+
+  quorumseal export approvals widget@1.0.quorumseal.json --trust trust.json \\
+    --to approvals"""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add = parser.add_argument
+    add("bundle", metavar="BUNDLE", help="the release's PRODUCT@VERSION.quorumseal.json")
+    add("--trust", required=True, metavar="FILE", help="the organisation's trust file")
+    add("--status", metavar="FILE", help="its status.json, if that is not beside the bundle")
+    add("--to", required=True, metavar="DIR", help="a folder that is not there yet")
+    add("--allow-drill", action="store_true", help="accept what quorumseal try has released")
+
+
+def run(arguments: Namespace) -> int:
+    at, folder = datetime.now(UTC), arguments.to
+    known = gather_knowledge(arguments.trust, arguments.status, offline=False)
+    known = add_status_beside(known, folder_of(arguments.bundle))
+    ceremony, approvals = _open(arguments.bundle, known, allow_drill=arguments.allow_drill, at=at)
+    _write(folder, approvals)
+    commands = {each.signer: _commands(each, folder, ceremony.request) for each in approvals}
+    if arguments.json:
+        rows = [{"signer": each.signer, "key": each.key.id, **commands[each.signer]} for each in approvals]
+        print_json({"done": True, "approvals": rows, "warnings": known.warnings})
+        return Exit.DONE
+    screen = Screen(sys.stdout)
+    screen.say(Mark.PROVED, f"{as_word(folder)} has the approvals of {names_text(commands)}.")
+    for warning in (*known.warnings, "Other tools are content with one: they know no quorum, and no drill."):
+        screen.say(Mark.WARNING, warning)
+    screen.say(*revocations_line(known, at=at))
+    for name, own in commands.items():
+        screen.command(f"Check {name}'s:", next(iter(own.values())))
+    return Exit.DONE
+
+
+def _open(
+    path: str, known: Knowledge, *, allow_drill: bool, at: datetime
+) -> tuple[Ceremony, list[SignedApproval]]:
+    """Refuse all but a release that stands: to other tools, an approval is for good."""
+    with explaining(
+        organisation=known.trust.organisation, document=path, kind="a bundle", now=at, wanted="a release"
+    ):
+        data, question = read_bytes(path, MAX_DOCUMENT_BYTES), Question(files=(), allow_break_glass=True)
+        ceremony = verify_without_files(
+            data, known.trust, question, status=known.status, at=at
+        ).commit.ceremony
+        if known.status is not None:
+            check_not_revoked(ceremony.request, known.status, at)
+        require(allow_drill or (ceremony.policy.notes or {}).get("drill") is not True, "release.drill")
+    if ceremony.until is not None:
+        reason = "The approvals of a break-glass name no files, because it ends"
+        raise ExplainedError("release.provisional", reason, "Export those of its ratification.")
+    return ceremony, approvals_of(ceremony, read_file(data, Bundle).entries)
+
+
+def _write(folder: str, approvals: list[SignedApproval]) -> None:
+    try:
+        Path(folder).mkdir()  # new, so that it never has those of two releases
+    except OSError as error:
+        reason = f"{as_word(folder)} cannot be made: {error.strerror}"
+        raise ExplainedError("usage.file", reason, "Name a folder that is not there yet.") from None
+    for files in (files_for_cosign(approvals), *map(bare_files, approvals)):
+        for name, data in files.items():
+            replace_file(str(Path(folder, name)), data)
+
+
+def _commands(approval: SignedApproval, folder: str, request: Request) -> dict[str, str]:
+    """Return the commands that check an approval, by their programs."""
+    name, base = approval.signer, as_word(str(Path(folder, approval.signer)))
+    if not approval.key.is_plain:
+        signer = f"-f {base}.signers -I {name} -n {STATEMENT_NAMESPACE}"
+        return {"ssh-keygen": f"ssh-keygen -Y verify {signer} -s {base}.sig <{base}.signed"}
+    key, images = f"--key {base}.pub --insecure-ignore-tlog", images_in(request.artifacts)
+    if images:
+        cosign = f"cosign verify {key} -- {as_word(images[0].pinned)}"
+    else:  # without the variable, cosign reads no file of more than 128 MB
+        said = f"--type {Approval.TYPE} --bundle {base}.sigstore.json -- {as_word(request.artifacts[0].name)}"
+        cosign = f"COSIGN_MAX_ATTACHMENT_SIZE=8GB cosign verify-blob-attestation {key} {said}"
+    openssl = f"openssl dgst -sha256 -verify {base}.pub -signature {base}.sig {base}.signed"
+    if approval.key.scheme is Scheme.ED25519:
+        openssl = (
+            f"openssl pkeyutl -verify -pubin -inkey {base}.pub -rawin -in {base}.signed -sigfile {base}.sig"
+        )
+    return {"cosign": cosign, "openssl": openssl}

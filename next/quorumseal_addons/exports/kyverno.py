@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An ImageValidatingPolicy for Kyverno, which demands the quorum or its release key."""
+
+from collections.abc import Iterable, Sequence
+from textwrap import indent
+from typing import Final
+
+from quorumseal_addons.exports.demand import Demand, commented
+from quorumseal_addons.images.reference import read_reference
+
+_COUNTED_TOGETHER: Final = ("- ceremonies: approvals of one image in several of them count together.",)
+_DOCKER_HUB: Final = {"docker.io": "index.docker.io"}
+"""Its name in the library by which Kyverno reads references."""
+
+
+def write_kyverno_policy(demand: Demand, images: Sequence[str]) -> str:
+    """Return a policy for all images in some repositories."""
+    within = "" if demand.by_release_key else "notes."
+    keys = {
+        f"{name}/{number}" if number else name: key
+        for name, held in demand.keys.items()
+        for number, key in enumerate(held)
+    }
+    return _POLICY.format(
+        remarks=commented((*demand.remarks, *(() if demand.by_release_key else _COUNTED_TOGETHER))),
+        name=demand.product.replace("_", "-"),
+        images=" ||\n".join(map(_match, images)),
+        attestors="".join(
+            _ATTESTOR.format(name=name, key=indent(key.to_pem().decode().strip(), " " * 12))
+            for name, key in keys.items()
+        ),
+        type=demand.image_type,
+        keys=_listed(keys),
+        fields="".join(
+            _FIELD.format(name=within + name, value=said) for name, said in demand.signed_fields.items()
+        ),
+        validations="".join(
+            _VALIDATION.format(
+                count=group.count,
+                roles=group.roles,
+                names=_listed(group.people),
+                people=", ".join(group.people),
+            )
+            for group in demand.groups
+        ),
+    )
+
+
+def _match(image: str) -> str:
+    reference = read_reference(image)
+    host = _DOCKER_HUB.get(reference.host, reference.host)
+    return _IMAGE.format(host=host, repository=reference.repository)
+
+
+def _listed(names: Iterable[str]) -> str:
+    return ", ".join(f"'{name}'" for name in names)
+
+
+_POLICY: Final = """\
+{remarks}apiVersion: policies.kyverno.io/v1
+kind: ImageValidatingPolicy
+metadata:
+  name: {name}-released
+spec:
+  webhookConfiguration: {{timeoutSeconds: 30}}
+  validationActions: [Deny]
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [pods, pods/ephemeralcontainers]
+  matchConditions:
+    - name: another-specification
+      expression: request.operation == 'CREATE' || object.spec != oldObject.spec
+    - name: such-images # Kyverno 1.19 hangs if two policies look at images of one pod
+      expression: >-
+        (object.spec.containers + object.spec.?initContainers.orValue([]) +
+        object.spec.?ephemeralContainers.orValue([])).map(it, it.?image.orValue('')).exists(ref,
+{images})
+  matchImageReferences:
+    - expression: >-
+{images}
+  attestors:
+{attestors}  attestations:
+    - name: approval
+      intoto: {{type: "{type}"}}
+  variables:
+    - name: approvers # of each image
+      expression: >-
+        (images.containers + images.initContainers + images.ephemeralContainers).map(image,
+          [{keys}].filter(key,
+            verifyAttestationSignatures(image, attestations.approval, [attestors[key]]) > 0 &&
+            [extractPayload(image, attestations.approval)].all(signed,
+{fields}              signed.subject.exists(it, has(it.uri) && image.endsWith('@sha256:' + it.digest.sha256))
+            )
+          ).map(key, key.split('/')[0])
+        )
+  validations:
+{validations}"""
+_IMAGE: Final = """\
+        isImage(ref) && parseImageReference(ref).registry() == '{host}' &&
+        parseImageReference(ref).repository() == '{repository}'"""
+_ATTESTOR: Final = """\
+    - name: {name}
+      cosign:
+        key:
+          data: |-
+{key}
+        ctlog: {{insecureIgnoreTlog: true, insecureIgnoreSCT: true}}
+"""
+_FIELD: Final = """\
+              signed.predicate.{name} == '{value}' &&
+"""
+_VALIDATION: Final = """\
+    - expression: variables.approvers.all(names, [{names}].filter(name, name in names).size() >= {count})
+      message: "{count} of {roles} must approve this image, and fewer have: {people}"
+"""

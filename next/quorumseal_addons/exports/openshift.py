@@ -1,0 +1,50 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A ClusterImagePolicy for OpenShift, which demands the release key."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from quorumseal.proofs.signatures.encodings import encode_base64
+from quorumseal_addons.exports.demand import Demand, commented
+
+_NO_PRODUCT: Final = "- for which of its products the release key signed."
+
+
+def write_openshift_policy(
+    demand: Demand, images: Sequence[str], *, any_tag: bool = False, mirror_of: str | None = None
+) -> str:
+    """Return a policy for each repository. OpenShift makes of them what podman reads, on every node."""
+    return commented((*demand.remarks, _NO_PRODUCT)) + "---\n".join(
+        _POLICY.format(
+            name=demand.product.replace("_", "-") + (f"-{number}" if number else ""),
+            image=image,
+            key=encode_base64(demand.release_key.to_pem()),
+            identity=_identity(image, any_tag, mirror_of),
+        )
+        for number, image in enumerate(images)
+    )
+
+
+def _identity(image: str, any_tag: bool, mirror_of: str | None) -> str:
+    """Return which name must have been signed."""
+    if any_tag:
+        return f"{{matchPolicy: ExactRepository, exactRepository: {{repository: {mirror_of or image}}}}}"
+    if mirror_of:
+        said = f"{{prefix: {image}, signedPrefix: {mirror_of}}}"
+        return f"{{matchPolicy: RemapIdentity, remapIdentity: {said}}}"
+    return "{matchPolicy: MatchRepoDigestOrExact}"
+
+
+_POLICY: Final = """\
+apiVersion: config.openshift.io/v1
+kind: ClusterImagePolicy
+metadata: {{name: {name}-released}}
+spec:
+  scopes: [{image}]
+  policy:
+    rootOfTrust:
+      policyType: PublicKey
+      publicKey:
+        keyData: {key}
+    signedIdentity: {identity}
+"""

@@ -1,0 +1,115 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal export policy``."""
+
+import sys
+from argparse import ArgumentParser, Namespace
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Final, NoReturn
+
+from quorumseal.cli.files import replace_file
+from quorumseal.cli.options import read_name
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.consumer.explanations import explaining
+from quorumseal.consumer.knowledge import gather_knowledge
+from quorumseal.kernel.policy import Policy
+from quorumseal.kernel.status import check_fresh
+from quorumseal.proofs.strict_json.values import instant_text
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import Refusal, require
+from quorumseal.seams.host import add_host_options, open_host
+from quorumseal.terminal.foreign_text import as_word
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal_addons.exports.cosign import write_cosign_script
+from quorumseal_addons.exports.demand import Demand, make_demand
+from quorumseal_addons.exports.kyverno import write_kyverno_policy
+from quorumseal_addons.exports.openshift import write_openshift_policy
+from quorumseal_addons.exports.podman import PODMAN_REMARKS, write_podman_policy
+from quorumseal_addons.images.reference import read_reference
+
+ABOUT: Final = """\
+Write the policy for another tool, so that it demands the same quorum, or the
+release key. Members need no --trust: their agent knows the policy.
+
+  quorumseal export policy kyverno widget r.acme.example/widget --to w.yaml
+  quorumseal export policy cosign widget --to approved.sh --trust trust.json"""
+
+_COMPARING_NAMES: Final = {"openshift": write_openshift_policy, "podman": write_podman_policy}
+"""They know no quorum: they demand the release key, and compare the image's name with the signed one."""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add = parser.add_argument
+    add("tool", choices=["cosign", "kyverno", *_COMPARING_NAMES], metavar="TOOL", help="%(choices)s")
+    add("product", type=read_name, metavar="PRODUCT", help="the product whose releases it checks")
+    add("images", nargs="*", metavar="REPOSITORY", help="where its images are; not for cosign")
+    # Never standard output: a refusal would leave an empty script, which a shell takes for a yes.
+    add("--to", required=True, metavar="FILE", help="only a whole policy replaces it")
+    add("--release-key", action="store_true", help="demand that, as openshift and podman always do")
+    add("--any-tag", action="store_true", help="openshift, podman: also under other tags, such as latest")
+    add("--mirror-of", metavar="REPOSITORY", help="openshift, podman: the images are copies from there")
+    add("--trust", metavar="FILE", help="without an agent: the organisation's trust file")
+    add("--status", metavar="FILE", help="with --trust: its newest status.json")
+    with suppress(ModuleNotFoundError):  # a consumer installs no agent
+        add_host_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    tool, images = arguments.tool, [*map(_read_repository, arguments.images)]
+    if (tool == "cosign") == bool(images):
+        _refuse("cosign's script is told the image when it runs" if images else f"{tool} needs a repository")
+    if tool not in _COMPARING_NAMES and (arguments.any_tag or arguments.mirror_of):
+        _refuse(f"{tool} compares no names, so it takes neither --any-tag nor --mirror-of")
+    mirror_of = arguments.mirror_of and _read_repository(arguments.mirror_of)
+    organisation, policy, blocked = _read_policy(arguments)
+    by_release_key = arguments.release_key or tool in _COMPARING_NAMES
+    demand = make_demand(organisation, policy, arguments.product, blocked, by_release_key=by_release_key)
+    if tool in _COMPARING_NAMES:
+        text = _COMPARING_NAMES[tool](demand, images, any_tag=arguments.any_tag, mirror_of=mirror_of)
+    else:
+        text = write_kyverno_policy(demand, images) if images else write_cosign_script(demand)
+    replace_file(arguments.to, text.encode())
+    if arguments.json:
+        renew = instant_text(policy.expires)
+        print_json({"done": True, "file": arguments.to, "policy": policy.digest, "renew": renew})
+    else:
+        _draw(demand, tool, arguments.to)
+    return Exit.DONE
+
+
+def _draw(demand: Demand, tool: str, path: str) -> None:
+    screen, what = Screen(sys.stdout), "release key" if demand.by_release_key else "quorum"
+    screen.say(Mark.PROVED, f"With {as_word(path)}, {tool} demands the {what} of {demand.product}.")
+    screen.say(Mark.UNKNOWN, "It knows no versions, and hears of no revocation.")
+    for remark in PODMAN_REMARKS if tool == "podman" else ():  # JSON has no comments
+        screen.say(Mark.FACT, remark)
+    screen.add("Export it again after each change of the policy.")
+
+
+def _read_repository(text: str) -> str:
+    reference = read_reference(text)
+    if reference.tag or reference.digest:
+        _refuse(f"{as_word(text)} is one image: name its repository, without tag and digest")
+    return str(reference)
+
+
+def _read_policy(arguments: Namespace) -> tuple[str, Policy, frozenset[str]]:
+    """Return the organisation's name, the policy in force, and the keys that are blocked."""
+    if arguments.trust is None:
+        if arguments.status is not None:
+            _refuse("--status needs --trust")
+        if "home" not in arguments:
+            _refuse("No agent is installed, so it needs --trust")
+        with open_host(arguments) as host, host.log() as (state, _):
+            return state.root.organisation, state.policy, state.blocked
+    known, at = gather_knowledge(arguments.trust, arguments.status, offline=False), datetime.now(UTC)
+    with explaining(organisation=known.trust.organisation, document=arguments.status or "status", now=at):
+        if known.status is None:
+            raise Refusal("status.missing")
+        check_fresh(known.status, known.trust, at=at)  # an old policy would count people who have left
+        require(known.trust.oldest_policy in (None, *known.status.policy.lineage), "policy.too_old")
+    return known.trust.organisation, known.status.policy, frozenset()
+
+
+def _refuse(reason: str) -> NoReturn:
+    raise ExplainedError("usage.arguments", reason, "quorumseal export policy --help has examples.")

@@ -1,0 +1,252 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Let other people's tools judge a release and three forgeries, and print the table of their answers.
+
+A real coordinator publishes to a folder and to a registry on loopback.  In the end the release is revoked.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import time
+from argparse import ArgumentParser
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
+from gzip import compress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from quorumseal.proofs.signatures.sigstore import BUNDLE
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.value import Value
+from quorumseal_addons.images import attachments
+from quorumseal_addons.images.reference import read_reference
+from quorumseal_addons.images.registry import Repository
+from quorumseal_addons.images.verification import BUNDLE_TYPE
+from scripts.measurements.stock_tools import FETCH_REGISTRY, TOOLS, Tool
+from tests.images.real_registries import real_registry
+from tests.images.small_image import described, small_image
+from tests.images.small_registry import small_registry
+from tests.stage.team import OPERATOR, Team, gather
+
+_RELEASED: Final = "released"
+_MAX_WAIT_SECONDS: Final = 120
+_EXPORTS: Final = """
+export="quorumseal export policy" from="--trust trust.json --status status.json"
+$export cosign widget $from --to $OWN/approved.sh
+$export cosign widget $from --release-key --to $OWN/signed.sh
+$export kyverno widget $REPOSITORY $from --to $OWN/approved.yaml
+$export kyverno widget $REPOSITORY $from --release-key --to $OWN/signed.yaml
+$export podman widget $REPOSITORY $from --to $OWN/policy.json
+cp trust.json $OWN
+mkdir -p ~/.config/containers/registries.d
+cd ~/.config/containers/registries.d
+echo "docker: {'${REPOSITORY%%/*}': {use-sigstore-attachments: true}}" >acme.yaml
+"""
+"""What a consumer does once."""
+
+
+class Offer(Value, kw_only=False):
+    """A folder with a file and all that vouches for it, and an image."""
+
+    folder: Path
+    image: str
+    digest: str
+
+    @property
+    def repository(self) -> Repository:
+        return Repository(read_reference(self.image), push=True)
+
+
+def main() -> int:
+    parser = ArgumentParser(prog="scripts/measure tools", description=__doc__)
+    parser.add_argument("--deep", action="store_true", help="fetch or build the tools that are missing")
+    parser.add_argument("--tools", type=Path, default=Path(".venv/tools"), help="where those are kept")
+    parser.add_argument("--only", default="", help="ask only the tools with this word in their names")
+    arguments = parser.parse_args()
+    kept = arguments.tools.absolute()
+    (kept / "bin").mkdir(parents=True, exist_ok=True)
+    path = f"{kept / 'bin'}:{Path(sys.executable).parent}:{os.environ['PATH']}"
+    os.environ.update(TOOLS=str(kept), PATH=path, NODE_PATH=str(kept / "bin/node_modules"))
+    if arguments.deep and not shutil.which("olareg"):
+        _run(FETCH_REGISTRY)
+    versions = {
+        each: _find_version(each, fetch=arguments.deep) for each in TOOLS if arguments.only in each.name
+    }
+    with TemporaryDirectory() as folder:
+        answers = _judge([each for each in versions if versions[each] is not None], Path(folder))
+    print("| tool | demands the whole quorum | once it is revoked | the same, with files from before |")
+    print("|---|---|---|---|")
+    for tool, version in versions.items():
+        print(f"| {f'{tool.name} {version or str()}'.strip()} | {_cells(tool, answers.get(tool))} |")
+    return int(not all(map(_is_right, answers.values())))
+
+
+def _is_right(answers: Sequence[bool]) -> bool:
+    return answers[0] and not any(answers[1:-2])
+
+
+def _cells(tool: Tool, answers: Sequence[bool] | None) -> str:
+    if answers is None:
+        return "**not tried**: it is not installed | |"
+    demands = tool.demands if _is_right(answers) else "**WRONG**: see what it said"
+    return " | ".join([demands, *("**accepts**" if each else "refuses" for each in answers[-2:])])
+
+
+def _find_version(tool: Tool, *, fetch: bool) -> str | None:
+    if fetch and tool.fetch and _run(tool.version).returncode:
+        print(_run(tool.fetch).stdout, file=sys.stderr)
+    said = _run(tool.version)
+    found = re.search(r"\d+\.\d+[\w.]*", said.stdout)
+    return None if said.returncode else found[0] if found else ""
+
+
+def _judge(tools: Sequence[Tool], folder: Path) -> dict[Tool, list[bool]]:
+    """Return each tool's answers: to the release, to each forgery, and two after the revocation."""
+    with ExitStack() as stack:
+        if shutil.which("olareg"):
+            host = stack.enter_context(real_registry("olareg", folder))
+        else:
+            host = stack.enter_context(small_registry()).host
+        acme, mallory = (_found(stack, folder / name, host) for name in ("acme", "mallory"))
+        offers, own = (
+            _make_offers(acme, mallory, host, folder),
+            acme.machine("keeper") / "quorumseal-release-key",
+        )
+        right = offers[0]
+        if not _accepts(_EXPORTS, right, own, expected=True):
+            raise RuntimeError("nothing was exported")
+        answers = {
+            tool: [_accepts(tool.command, each, own, expected=each is right) for each in offers]
+            for tool in tools
+        }
+        acme.run("alice", "revoke widget@1.0 --why Backdoor. --yes")
+        acme.run("bob", "approve widget@1.0 --yes")
+        published = acme.machine(OPERATOR) / "web"
+        _wait_until(lambda: not [*published.glob("widget@1.0.*s")] and not _count_attached(right))
+        after = Offer(shutil.copytree(published, folder / "revoked"), right.image, right.digest)
+        shutil.copy(right.folder / "widget.tar.gz", after.folder)
+        shutil.copy(after.folder / "status.json", right.folder)
+        for tool in tools:
+            answers[tool] += [_accepts(tool.command, each, own, expected=None) for each in (after, right)]
+        return answers
+
+
+def _found(stack: ExitStack, folder: Path, host: str) -> Team:
+    """Found an organisation called acme, with a release key."""
+    folder.mkdir()
+    team = stack.enter_context(gather(folder)).found(options="--publish-to web")
+    team.give("keeper", team.machine("consumer") / "trust.json")
+    shown = team.run("keeper", "release-key create --product widget --trust trust.json").out
+    _, settings, policy, *_ = (part.splitlines() for part in shown.split("\n\n"))
+    tables = ["", *settings[-2:], "[images]", f'registries = ["{host}"]', "[exports]", "approvals = true"]
+    team.stop()
+    with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as file:
+        file.write("\n".join(tables))
+    team.serve()
+    present = team.run("alice", "policy show --toml").out
+    (team.machine("alice") / "policy.toml").write_text("\n".join([present, *policy[-3:]]))
+    team.run("alice", "policy edit policy.toml --yes")
+    team.run("bob", "policy sign --yes")
+    return team
+
+
+def _make_offers(acme: Team, mallory: Team, host: str, folder: Path) -> list[Offer]:
+    """Return the release; one that lacks an approval; another file; and one by other keys."""
+    right, _ = _release(acme, "1.0", _push(host, "1.0", folder / _RELEASED))
+    short, request = _release(acme, "1.1", _push(host, "1.1", folder / "one approval missing"))
+    for mark in ({f"dev.quorumseal.{outlet}": request} for outlet in ("approvals", "signatures")):
+        attachments.remove_signatures(short.repository, short.digest, mark)
+        for kind in (BUNDLE, BUNDLE_TYPE):
+            attachments.remove_attachments(short.repository, short.digest, kind, mark)
+    approvals = short.folder / "widget@1.1.approvals"
+    (approvals / "carol.sigstore.json").unlink()
+    for each in approvals.glob("*.sigstore.json"):
+        attachments.push_attachment(short.repository, short.digest, BUNDLE, each.read_bytes())
+    other = _push(host, "other", folder / "another file")
+    for offer in (short, other):
+        shutil.copytree(right.folder, offer.folder, dirs_exist_ok=True, ignore=lambda *_: ["widget.tar.gz"])
+        for kind in (BUNDLE, BUNDLE_TYPE):
+            for data in attachments.fetch_attachments(right.repository, right.digest, kind):
+                attachments.push_attachment(offer.repository, offer.digest, kind, data)
+    shutil.rmtree(short.folder / "widget@1.0.approvals")
+    approvals.rename(short.folder / "widget@1.0.approvals")
+    return [right, short, other, _release(mallory, "1.0", _push(host, "mallory", folder / "another key"))[0]]
+
+
+def _push(host: str, tag: str, folder: Path) -> Offer:
+    """Build a file, and an image whose one layer is an empty archive."""
+    folder.mkdir()
+    (folder / "widget.tar.gz").write_text(f"the bytes of widget {tag}\n")
+    layer = compress(archive := bytes(10240), mtime=0)
+    made = small_image(
+        tag,
+        platforms=["linux/amd64"],
+        layers=[layer],
+        config={"rootfs": {"type": "layers", "diff_ids": [digest_of(archive)]}},
+        manifest={"layers": [described(layer, "application/vnd.oci.image.layer.v1.tar+gzip")]},
+    )
+    offer = Offer(folder, f"{host}/acme/widget:{tag}", made.digest)
+    made.push(offer.repository, tag)
+    return offer
+
+
+def _release(team: Team, version: str, offer: Offer) -> tuple[Offer, str]:
+    """Return it with all that is published, and the digest of its request."""
+    file, despite = f"'{offer.folder}/widget.tar.gz'", "--despite unreadable,baseline-missing --why Measured."
+    line = f"start widget@{version} {file} --image {offer.image} {despite} --yes --json"
+    request = team.run("alice", line).json["request"]
+    for name in ("bob", "carol"):
+        team.run(name, f"approve widget@{version} {file} {despite} --yes")
+    fetch = f"fetch widget@{version} --to '{offer.folder}' --json"
+    _wait_until(lambda: not team.run("alice", fetch).json["undelivered"])
+    shutil.copy(team.machine("consumer") / "trust.json", offer.folder)
+    return offer, request
+
+
+def _count_attached(offer: Offer) -> int:
+    return sum(len(offer.repository.referrers(offer.digest, kind) or ()) for kind in (BUNDLE, BUNDLE_TYPE))
+
+
+def _wait_until(holds: Callable[[], bool]) -> None:
+    end = time.monotonic() + _MAX_WAIT_SECONDS
+    while not holds():
+        if time.monotonic() > end:
+            raise TimeoutError("the coordinator does not deliver")
+        time.sleep(0.2)
+
+
+def _accepts(command: str, offer: Offer, own: Path, *, expected: bool | None) -> bool:
+    repository = offer.image.rpartition(":")[0]
+    environment = {
+        **dict.fromkeys(("HOME", "OWN"), str(own)),
+        "TRUST": f"--trust {own}/trust.json --status status.json",
+        "IMAGE": offer.image,
+        "PINNED": f"{repository}@{offer.digest}",
+        "REPOSITORY": repository,
+    }
+    done = _run(command, offer.folder, environment)
+    is_accepted, lines = done.returncode == 0, done.stdout.strip().splitlines()
+    said = lines if expected not in (None, is_accepted) else [] if is_accepted else lines[-1:]
+    print(f"{command[:50]!r}, {offer.folder.name}: {done.returncode}", *said, sep="\n    ", file=sys.stderr)
+    return is_accepted
+
+
+def _run(
+    command: str, folder: Path | None = None, environment: Mapping[str, str] | None = None
+) -> "subprocess.CompletedProcess[str]":
+    return subprocess.run(
+        ["sh", "-ec", command],
+        cwd=folder,
+        env={**os.environ, **(environment or {})},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        check=False,
+    )
+
+
+if __name__ == "__main__":
+    sys.exit(main())

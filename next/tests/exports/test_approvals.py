@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``export approvals``."""
+
+import shutil
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from quorumseal.kernel.statements import Request
+from tests.stage.agents import open_laptops
+from tests.stage.documents import signer
+from tests.stage.office import POLICY
+from tests.stage.people import People
+
+pytestmark = pytest.mark.slow
+KEYS = {"alice": "alice alice/p256", "dan": "dan dan/stick"}
+
+
+@pytest.fixture
+def people(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> Iterator[People]:
+    signers = (signer(KEYS[each.name], *each.roles) if each.name in KEYS else each for each in POLICY.signers)
+    with open_laptops(tmp_path, signers=tuple(signers)) as laptops:
+        yield People(laptops, tmp_path / "work", monkeypatch, capsys)
+
+
+def export_line(people: People, asked: Request) -> str:
+    people.office.look()
+    people.build(people.office.bundle(asked), "bundle.json")
+    people.build(people.office.status_file(), "status.json")
+    return f"export approvals bundle.json --trust {people.laptops.home('rita').trust_file} --to out --json"
+
+
+@pytest.mark.skipif(not shutil.which("cosign"), reason="exported approvals, for want of cosign")
+def test_each_printed_command_checks_an_approval(people: People) -> None:
+    people.run("rita", "start widget@1.0 widget.tar.gz --yes")
+    asked = people.office.approve(people.cases()[0].request, "alice/p256 bob dan/stick")
+    rows = people.run("rita", export_line(people, asked)).json["approvals"]
+    commands = [row[tool] for row in rows for tool in ("cosign", "openssl", "ssh-keygen") if tool in row]
+    assert len(commands) == 5
+    subprocess.run(["sh", "-ec", "\n".join(commands)], capture_output=True, check=True)
+
+
+def test_nothing_is_written_of_a_release_that_is_revoked(people: People) -> None:
+    asked = people.office.release()
+    people.office.release(action="revoke")
+    people.run("rita", export_line(people, asked), ends=4)
+    assert not (people.folder / "out").exists()
