@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a release key says for cosign, podman and slsa-verifier."""
 
-from collections import defaultdict
 from collections.abc import Sequence
 from typing import Final
 from urllib.parse import quote
@@ -13,6 +12,7 @@ from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.signatures.sigstore import sigstore_bundle
 from quorumseal.proofs.strict_json.document import JsonValue, canonical_json
+from quorumseal.rules.images import digest_text, images_in
 from quorumseal.value import replace
 
 RELEASED_FILES: Final = "https://quorumseal.dev/released-files/v1"
@@ -28,18 +28,14 @@ def attest_files(organisation: str, request: Request, files: Sequence[Subject], 
 
 def sign_images(organisation: str, request: Request, key: PrivateKey) -> list[JsonValue]:
     """Return what belongs into the registry of each image."""
-    images = defaultdict[str, list[Subject]](list)
-    for subject in sorted(request.artifacts, key=lambda each: each.name):  # an image, then its platforms
-        if subject.uri is not None:
-            images[subject.uri].append(subject)
     return [
         {
-            "uri": uri,
-            "digest": _digest(subjects[0]),
-            "bundle": _attest(RELEASED_IMAGE, organisation, request, subjects, key).decode(),
-            "signatures": [_sign_simply(uri, _digest(each), key) for each in subjects],
+            "uri": image.uri,
+            "digest": image.digest,
+            "bundle": _attest(RELEASED_IMAGE, organisation, request, image.subjects, key).decode(),
+            "signatures": [_sign_simply(image.address, digest_text(each), key) for each in image.subjects],
         }
-        for uri, subjects in images.items()
+        for image in images_in(request.artifacts)
     ]
 
 
@@ -80,16 +76,12 @@ def _sign(kind: str, subjects: Sequence[Subject], predicate: JsonValue, key: Pri
     return sign_payload(canonical_json(statement), key)
 
 
-def _sign_simply(uri: str, digest: str, key: PrivateKey) -> JsonValue:
+def _sign_simply(address: str, digest: str, key: PrivateKey) -> JsonValue:
     """podman checks the platform that it pulls, and wants the image's name with its tag."""
     critical: JsonValue = {
-        "identity": {"docker-reference": uri.removeprefix("oci://")},
+        "identity": {"docker-reference": address},
         "image": {"docker-manifest-digest": digest},
         "type": "cosign container image signature",
     }
     payload = canonical_json({"critical": critical, "optional": None})
     return {"digest": digest, "payload": payload.decode(), "signature": encode_base64(key.sign(payload))}
-
-
-def _digest(subject: Subject) -> str:
-    return f"sha256:{subject.digest.sha256.hex()}"

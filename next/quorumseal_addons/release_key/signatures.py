@@ -11,6 +11,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.rules.file_names import check_names
+from quorumseal.rules.images import files_in
 from quorumseal.value import Value
 from quorumseal_addons.release_key.attestations import attest_files, sign_images, summarise
 from quorumseal_addons.release_key.openpgp import openpgp_certificate, openpgp_signature
@@ -62,7 +63,7 @@ def _write(organisation: str, request: Request, key: PrivateKey) -> Iterator[tup
     yield "vsa.intoto.jsonl", summarise(organisation, request, key)
     if images := sign_images(organisation, request, key):
         yield "images.json", canonical_json({"images": images})
-    if files := [each for each in request.artifacts if each.uri is None]:
+    if files := files_in(request.artifacts):
         check_names([each.name for each in files])  # no name may add a line, or be an option
         sums = "".join(f"{each.digest.sha256.hex()}  {each.name}\n" for each in files).encode()
         yield "SHA256SUMS", sums

@@ -1,0 +1,162 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``release-key create`` and ``sign``, and the key's lines in policy.toml."""
+
+import io
+import json
+import re
+import subprocess
+import sys
+import tomllib
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.cli.main import main
+from quorumseal.governance.commented_file import write_plan, write_release_key
+from quorumseal.governance.differences import compare_policies
+from quorumseal.governance.plan import plan_of
+from quorumseal.governance.policy_file import read_plan
+from quorumseal.governance.words import fingerprint
+from quorumseal.governance.workability import check_plan
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file, write_file
+from quorumseal.value import replace
+from quorumseal_addons.release_key.questions import Answer as Signed
+from quorumseal_addons.release_key.questions import Question
+from tests.governance.acme import GovernedOffice
+from tests.keys import ssh
+from tests.release_key.keeper import RULES, listing
+from tests.stage.documents import MINUTE, names
+from tests.stage.keys import key, secret
+from tests.stage.office import POLICY, ROOT, Office
+from tests.stage.served import now, refusal_of
+from tests.stage.team import Answer
+
+CREATE = "release-key create --product widget --trust trust.json --json"
+PLAN = write_plan(plan_of(ROOT, replace(POLICY, rules=RULES)))
+MANUAL = Path(__file__).resolve().parents[2] / "docs/manuals/release-key.md"
+Run = Callable[..., Answer]
+
+
+@pytest.fixture
+def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Run:
+    monkeypatch.chdir(tmp_path)
+    Path("trust.json").write_bytes(write_file(Office().trust))
+
+    def command(line: str, given: bytes = b"") -> Answer:
+        monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(given)))
+        return Answer(main(line.split()), *capsys.readouterr())
+
+    return command
+
+
+def sign_as_set_up(run: Run, setup: dict[str, Any], **changes: Any) -> Answer:
+    office = Office(at=now() - 60 * MINUTE, release_keys=read_plan(PLAN + setup["policy"]).release_keys)
+    asked = office.release(**changes)
+    command = tomllib.loads(setup["settings"])["release_key"]["command"]
+    question = Question(bundle=office.bundle(asked), status=office.status_file())
+    return run(" ".join(command[command.index("release-key") :]), write_file(question))
+
+
+def test_a_second_create_keeps_the_key_and_all_that_the_machine_has_seen(run: Run) -> None:
+    setup = run(CREATE).json["release_key"]
+    assert read_file(sign_as_set_up(run, setup).out.strip().encode(), Signed).signatures
+    seen = Path("quorumseal-release-key/memory.json").read_bytes()
+    assert json.loads(seen)["trust"]["oldest_policy"]
+    assert run(CREATE).json["release_key"] == setup
+    assert Path("quorumseal-release-key/memory.json").read_bytes() == seen
+
+
+def test_a_refusal_is_said_in_words_and_has_no_signature(run: Run) -> None:
+    refused = sign_as_set_up(run, run(CREATE).json["release_key"], action="break-glass")
+    assert (refused.out, refused.exit) == ("", 6)
+    assert "Nothing was signed: it is a break-glass" in refused.text
+
+
+@pytest.mark.parametrize(
+    "given",
+    [
+        b"",
+        b"{}",
+        b"[" * 100_000,
+        b" " * (MAX_DOCUMENT_BYTES + 1),
+        write_file(Question(bundle=b"x", status=b"x")),
+    ],
+    ids=len,
+)
+def test_a_malformed_or_endless_question_is_refused(run: Run, given: bytes) -> None:
+    run(CREATE)
+    refused = run("release-key sign quorumseal-release-key", given)
+    assert (refused.out, refused.exit in (2, 3)) == ("", True)
+
+
+def test_create_says_what_it_lacks(run: Run) -> None:
+    assert "--trust" in run("release-key create --product widget").text
+    assert "cannot be made" in run(f"{CREATE} --folder trust.json/below").text
+    run(CREATE)
+    Path("trust.json").write_bytes(write_file(replace(Office().trust, organisation="other")))
+    assert "signs for acme already" in run(CREATE).text
+
+
+@pytest.mark.slow
+def test_a_key_with_a_passphrase_signs(run: Run) -> None:
+    Path("secret").write_text("correct horse\n")
+    Path("secret").chmod(0o600)
+    setup = run(f"{CREATE} --passphrase-file secret").json["release_key"]
+    assert "ENCRYPTED" in Path("quorumseal-release-key/release.key").read_text()
+    assert sign_as_set_up(run, setup).exit == 0
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("run")
+def test_a_key_in_a_token_signs_as_the_manual_says(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "softhsm.conf").write_text(f"directories.tokendir = {tmp_path}\n")
+    monkeypatch.setenv("SOFTHSM2_CONF", str(tmp_path / "softhsm.conf"))
+    file = ssh.make_key(tmp_path / "key", "ecdsa", "", "-m", "PKCS8")
+    for words in "--init-token --free --so-pin=123456", f"--import={file} --token=release --id=01":
+        ssh.run("softhsm2-util", *words.split(), "--label=release", "--pin=123456")
+    script = re.findall(r"(?s)#!/bin/sh.*?(?=```)", MANUAL.read_text())[0]
+    script = re.sub(r"/usr/lib/\S+", ssh.SOFTHSM, script).replace("/srv/release-key", str(tmp_path))
+    for name, text in {"with-token": script, "pin": "#!/bin/sh\necho 123456\n"}.items():
+        Path(name).write_text(text)
+        Path(name).chmod(0o700)
+
+    def with_token(line: str, given: bytes = b"") -> Answer:
+        words = ["./with-token", sys.executable, "-m", "quorumseal", *line.partition(" --key ")[0].split()]
+        done = subprocess.run(words, input=given.decode(), capture_output=True, text=True, check=False)
+        assert done.returncode == 0, done.stderr
+        return Answer(done.returncode, done.stdout, done.stderr)
+
+    assert "signatures" in sign_as_set_up(with_token, with_token(CREATE).json["release_key"]).json
+    assert not Path("quorumseal-release-key/release.key").exists()
+
+
+@pytest.mark.parametrize(
+    ("lines", "says"),
+    [
+        (write_release_key(*listing(products="nothing")), "no rule is for a release of it"),
+        (write_release_key(*listing(products="")), "must name a product"),
+        (write_release_key(*listing()) + write_release_key(*listing("other")), "2 release keys for widget"),
+        (write_release_key(*listing("dan/phone")), "as ssh-add -L shows it"),
+        (f'[[release_key]]\nkey = "{secret("dan/stick").public.ssh_line}"', "as ssh-add -L shows it"),
+        ('[[release_key]]\nkey = "ssh-ed25519 !"', "as ssh-add -L shows it"),
+    ],
+    ids=lambda each: each[-24:],
+)
+def test_policy_toml_takes_one_plain_key_for_each_product(lines: str, says: str) -> None:
+    assert says in str(refusal_of(lambda: check_plan(read_plan(PLAN + lines), is_founding=False)))
+
+
+def test_one_more_product_under_a_key_is_shown_as_weakening_all_of_them() -> None:
+    old, new = (replace(POLICY, release_keys=listing(products=each)) for each in ("widget", "widget toy"))
+    [shown] = compare_policies(ROOT, old, ROOT, new)
+    assert shown.weakens
+    assert "whoever can release one of these can release all (was: widget)" in shown.text
+
+
+def test_a_release_key_is_revoked_by_its_fingerprint() -> None:
+    office = GovernedOffice()
+    office.change(release_keys=listing())
+    policy = office.wish(revoke=names(fingerprint(key("release")))).policy
+    assert (policy.release_keys, [each.id for each in policy.revoked_keys]) == ((), [key("release").id])

@@ -1,0 +1,192 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A coordinator publishes only what the key has signed, and for as long as the release stands (D5)."""
+
+import json
+import threading
+from collections.abc import Iterator, Sequence
+from datetime import timedelta
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from coordinator.publication.publisher import Publisher
+from coordinator.server.host import CoordinatorHost
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
+from quorumseal.seams.releases import ReleaseOutlet
+from quorumseal.value import replace
+from quorumseal_addons.release_key import delivery, questions, service
+from quorumseal_addons.release_key.machine import answer, begin_memory
+from quorumseal_addons.release_key.questions import Answer, Question
+from tests.release_key.keeper import listing
+from tests.stage.documents import DAY, revoked_keys, sign, with_digest
+from tests.stage.keys import secret
+from tests.stage.office import POLICY, Office
+from tests.stage.served import Served, now, refusal_of
+
+WITHOUT_DAN = tuple(each for each in POLICY.signers if each.name != "dan")
+
+
+class Site:
+    """The key's machine answers in this process."""
+
+    def __init__(self, served: Served, folder: Path) -> None:
+        self.served, self.folder, self.key = served, folder, "release"
+        self.publisher, self.settings = (
+            Publisher(served.writer, [folder / "web"]),
+            folder / "coordinator.toml",
+        )
+        self.host = CoordinatorHost(served.writer, self.publisher, self.settings)
+        self.settings.write_text('[release_key]\ncommand = ["sign"]\n')
+        begin_memory(folder, replace(Office().trust, root=served.state.root.digest))
+
+    def ask(self, _: Sequence[str], question: Question) -> Answer:
+        return answer(question, self.folder, secret(self.key), at=now())
+
+    def change(self, **changes: Any) -> None:
+        proposal = self.served.propose(**changes)
+        self.served.writer.run(lambda batch: batch.step.adopt(proposal)).result()
+        self.served.witness()
+
+    def release(self, by: str = "alice dan") -> Request:
+        asked = self.served.approve(self.served.ask(), by)
+        self.served.witness()
+        return asked
+
+    def work(self) -> dict[str, bytes]:
+        """Return what is published of widget 1.0 afterwards."""
+        ReleaseOutlet(
+            self.host,
+            "signatures",
+            publish=lambda case: self.host.put_beside(
+                "signatures", case.release, delivery.make_files(self.host, case)
+            ),
+            withdraw=lambda case: self.host.put_beside("signatures", case.release, {}),
+            edition=delivery.edition_of,
+        ).work(threading.Event())
+        return {each.name: each.read_bytes() for each in self.folder.glob("web/widget@1.0.signatures/*")}
+
+    @property
+    def troubles(self) -> str:
+        return " ".join(each.reason for each in self.publisher.obstacles())
+
+
+@pytest.fixture
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+    monkeypatch.setattr("quorumseal.seams.releases.WAIT_SECONDS", 60)
+    monkeypatch.setattr("coordinator.publication.publisher.MAX_DELIVERY_WAIT_SECONDS", 0)
+    with Served(str(tmp_path / "log.sqlite")) as served:
+        site = Site(served, tmp_path)
+        monkeypatch.setattr(delivery, "ask", site.ask)
+        site.change(release_keys=listing())
+        yield site
+
+
+def test_a_revocation_withdraws_the_signatures(site: Site) -> None:
+    site.release()
+    assert "SHA256SUMS.asc" in site.work()
+    asked = with_digest(replace(site.served.draft(), action=Action.REVOKE))
+    site.served.link("rita").submit(sign(asked, "rita"), ())
+    site.served.approve(asked)
+    assert site.work() == {}
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {"signers": WITHOUT_DAN, "revoked_keys": revoked_keys("dan")},
+        {"release_keys": (), "revoked_keys": revoked_keys("release")},
+    ],
+)
+def test_what_rests_on_a_revoked_key_is_withdrawn(site: Site, changes: dict[str, Any]) -> None:
+    site.release()
+    assert site.work()
+    site.change(**changes)
+    assert (site.work(), site.troubles) == ({}, "")
+
+
+def test_signatures_outlast_an_approvers_leaving_and_the_next_key_says_what_it_cannot_sign(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    site.release()
+    signed = site.work()
+    site.change(signers=WITHOUT_DAN)
+    assert site.work() == signed
+    site.change(release_keys=listing("release/2"))
+    assert site.work() == {}
+    assert "no quorum under today's policy" in site.troubles
+    monkeypatch.setattr(site.host, "now", lambda: now() + 8 * DAY)
+    assert (site.work(), site.troubles) == ({}, "")
+
+
+def test_the_next_key_signs_what_stands(site: Site) -> None:
+    site.release()
+    assert site.work()
+    site.key = "release/p256"
+    site.change(release_keys=listing(site.key))
+    assert site.work()["release-key.pem"] == secret(site.key).public.to_pem()
+
+
+def test_a_status_that_is_too_old_is_renewed_and_the_wait_is_said(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    site.release()
+    size = site.served.state.size
+    with monkeypatch.context() as patch:
+        patch.setattr(delivery, "MAX_STATUS_AGE", timedelta(0))
+        assert (site.work(), site.served.state.size) == ({}, size + 1)
+    assert "waits until witnesses" in site.troubles
+    site.served.witness()
+    assert site.work()
+
+
+@pytest.mark.parametrize("cut", [slice(0), slice(-1), slice(None, None, -1)])
+def test_nothing_is_published_of_an_answer_with_a_signature_missing_or_wrong(
+    site: Site, monkeypatch: pytest.MonkeyPatch, cut: slice
+) -> None:
+    monkeypatch.setattr(delivery, "ask", lambda *asked: Answer(signatures=site.ask(*asked).signatures[cut]))
+    site.release()
+    assert site.work() == {}
+    assert "does not have the release key's signatures" in site.troubles
+
+
+def test_the_command_is_that_of_the_product_or_the_usual_one_and_its_lack_is_said(site: Site) -> None:
+    site.settings.write_text('[release_key]\ncommand = ["usual"]\ngadget = ["own"]\n')
+    found = [[*questions.read_command(site.settings, each)] for each in ("widget", "gadget")]
+    assert found == [["usual"], ["own"]]
+    site.settings.write_text("")
+    site.release()
+    assert site.work() == {}
+    assert "coordinator.toml has no command" in site.troubles
+
+
+def test_the_service_runs_while_there_is_a_key_or_something_to_withdraw(site: Site) -> None:
+    assert service._has_work(site.host)
+    site.change(release_keys=())
+    assert not service._has_work(site.host)
+    site.work()
+    assert service._has_work(site.host)
+
+
+@pytest.mark.parametrize(
+    ("script", "says"),
+    [
+        ("sleep 60 & sleep 60", "has not ended its answer"),
+        ("exec >&- 2>&-; sleep 60", "has not ended its answer"),
+        ("yes", "does not have the release key's signatures"),
+        ("yes >&2", "does not have the release key's signatures"),
+        (f"echo '{json.dumps({'signatures': 1})}'", "does not have the release key's signatures"),
+        (r"printf '\033[2Jno token' >&2; exit 3", "[2Jno token"),
+        ("exit 3", "ends with 3"),
+    ],
+)
+def test_a_machine_that_hangs_floods_or_fails_is_only_a_trouble(
+    monkeypatch: pytest.MonkeyPatch, script: str, says: str
+) -> None:
+    if "sleep" in script:
+        monkeypatch.setattr(questions, "MAX_SECONDS", 0.05)
+    refusal = refusal_of(partial(questions.ask, ["sh", "-c", script], Question(bundle=b"x", status=b"x")))
+    assert says in str(refusal)
+    assert str(refusal).isprintable()

@@ -1,0 +1,167 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The attacker owns the coordinator and the log's key, and asks the release key's machine."""
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.kernel.documents import Subject, read_file, write_file
+from quorumseal.kernel.verifier import Bundle
+from quorumseal.refusal import Refusal
+from quorumseal.value import replace
+from quorumseal_addons.release_key.attestations import RELEASED_FILES, RELEASED_IMAGE
+from quorumseal_addons.release_key.questions import Question
+from quorumseal_addons.release_key.signatures import messages_of
+from tests.release_key.keeper import IMAGE, RULES, Keeper, listing
+from tests.stage.documents import MINUTE, need, revoked_keys, subject
+from tests.stage.office import POLICY, ROOT, TERMS, Office
+from tests.stage.served import refusal_of
+
+WITHOUT_DAN = tuple(each for each in POLICY.signers if each.name != "dan")
+
+
+@pytest.fixture
+def keeper(tmp_path: Path) -> Keeper:
+    return Keeper(tmp_path)
+
+
+def refusal(keeper: Keeper, question: Question) -> str:
+    return refusal_of(keeper.sign, question).code
+
+
+def changing(**changes: Any) -> Callable[[Office], object]:
+    def change(office: Office) -> None:
+        office.change(**changes)
+        office.look()
+
+    return change
+
+
+def test_a_release_with_an_approval_missing_gets_no_signature(keeper: Keeper) -> None:
+    question = keeper.question(keeper.office.release())
+    bundle = read_file(question.bundle, Bundle)
+    request, first, _, commit = bundle.entries
+    short = replace(bundle, entries=(request, first, replace(commit, previous=first.digest)))
+    assert refusal(keeper, replace(question, bundle=write_file(short))) == "quorum.short"
+    assert keeper.sign(question)
+
+
+@pytest.mark.parametrize(
+    ("changes", "code"),
+    [
+        ({"product": "gadget"}, "release_key.product"),
+        ({"action": "break-glass"}, "release.provisional"),
+        ({"action": "revoke"}, "release.other"),
+        ({"action": "hold"}, "release.other"),
+    ],
+)
+def test_only_a_full_release_of_its_own_products_is_signed(
+    keeper: Keeper, changes: dict[str, Any], code: str
+) -> None:
+    if code == "release.other":
+        keeper.office.release()
+    assert refusal(keeper, keeper.question(keeper.office.release(**changes))) == code
+
+
+def test_a_break_glass_is_signed_once_it_is_ratified(keeper: Keeper) -> None:
+    keeper.office.release(action="break-glass")
+    assert "SHA256SUMS.asc" in keeper.files(keeper.office.release())
+
+
+def test_a_drill_gets_no_signature(tmp_path: Path) -> None:
+    keeper = Keeper(tmp_path, notes=replace(TERMS, drill=True).to_json())
+    assert refusal(keeper, keeper.question(keeper.office.release())) == "release_key.drill"
+
+
+def test_a_release_of_another_organisation_gets_no_signature(keeper: Keeper) -> None:
+    other = Office(replace(ROOT, quorum=(need("root", 3),)), release_keys=listing())
+    asked = other.release()
+    assert (
+        refusal(keeper, Question(bundle=other.bundle(asked), status=other.status_file())) == "root.not_pinned"
+    )
+
+
+@pytest.mark.parametrize(
+    ("since", "code"),
+    [
+        (lambda office: office.release(action="revoke"), "release.revoked"),
+        (lambda office: office.release(action="hold"), "release.held"),
+        (changing(signers=WITHOUT_DAN, revoked_keys=revoked_keys("dan")), "release.revoked_key"),
+        (changing(signers=WITHOUT_DAN), "release_key.outdated"),
+        (changing(rules=(replace(RULES[0], quorum=(need("security", 2),)),)), "release_key.outdated"),
+        (changing(release_keys=()), "release_key.product"),
+        (changing(release_keys=(), revoked_keys=revoked_keys("release")), "release_key.product"),
+        (changing(release_keys=listing("release/2")), "release_key.product"),
+    ],
+)
+def test_what_does_not_stand_today_is_not_signed_and_no_older_status_hides_that(
+    keeper: Keeper, since: Callable[[Office], object], code: str
+) -> None:
+    asked = keeper.office.release(by="alice dan")
+    before = keeper.question(asked)
+    assert keeper.sign(before)
+    since(keeper.office)
+    assert refusal(keeper, keeper.question(asked)) == code
+    assert refusal(keeper, before) in (code, "policy.too_old")
+
+
+@pytest.mark.parametrize("artifacts", [(subject(),), (IMAGE,), (IMAGE, subject("notes.txt", b"notes"))])
+def test_bytes_that_were_revoked_under_another_version_are_not_signed(
+    keeper: Keeper, artifacts: tuple[Subject, ...]
+) -> None:
+    asked = keeper.office.release(artifacts=artifacts)
+    assert keeper.files(asked)
+    for action in ("release", "revoke"):
+        keeper.office.release("2.0", action, artifacts=artifacts[:1])
+    assert refusal(keeper, keeper.question(asked)) == "release.revoked"
+
+
+def test_the_status_is_witnessed_within_two_hours_and_lists_the_release(keeper: Keeper) -> None:
+    office = keeper.office
+    office.look()
+    earlier, asked = office.status_file(), office.release()
+    assert refusal(keeper, replace(keeper.question(asked), status=earlier)) == "release.unlisted"
+    office.wait(121 * MINUTE)
+    assert refusal(keeper, keeper.question(asked)) == "status.stale"
+    with office.step() as step:
+        step.renew_status(60 * MINUTE)
+        step.renew_status(60 * MINUTE)
+    assert [each.entry.type for each in office.store.entries[-2:]] == ["note", "status"]
+    assert refusal(keeper, keeper.question(asked)) == "status.stale"
+    office.look()
+    assert keeper.sign(keeper.question(asked))
+
+
+def test_no_artifact_is_signed_whole_whatever_its_name(keeper: Keeper) -> None:
+    """Notes called Release once passed for the list of files (A10)."""
+    notes = b"0" * 64 + b"  widget.tar.gz\n"
+    asked = keeper.office.release(artifacts=(subject("Release", notes), subject("SHA256SUMS", notes)))
+    assert not any(notes in each for each in messages_of("acme", asked, keeper.key.public))
+    assert [line[66:] for line in keeper.files(asked)["SHA256SUMS"].splitlines()] == [
+        b"Release",
+        b"SHA256SUMS",
+    ]
+
+
+def test_no_name_adds_a_line_or_an_option_to_the_list(keeper: Keeper) -> None:
+    for name in ("-", "a\u2028b", "*widget"):
+        with pytest.raises(Refusal, match=r"request\.name"):
+            messages_of("acme", keeper.office.draft(artifacts=(subject(name),)), keeper.key.public)
+
+
+def test_a_file_with_the_bytes_of_a_manifest_is_never_signed_as_an_image(keeper: Keeper) -> None:
+    as_file = keeper.office.release(artifacts=(replace(IMAGE, uri=None),))
+    as_image = keeper.office.release("2.0", artifacts=(IMAGE,))
+    for asked, said, unsaid in (
+        (as_file, RELEASED_FILES, b"container image"),
+        (as_image, RELEASED_IMAGE, b"-files"),
+    ):
+        signed = b"".join(messages_of("acme", asked, keeper.key.public))
+        assert (said.encode() in signed, unsaid in signed) == (True, False)
+    assert "images.json" not in keeper.files(as_file)
+    [image] = json.loads(keeper.files(as_image)["images.json"])["images"]
+    identity = json.loads(image["signatures"][0]["payload"])["critical"]["identity"]
+    assert identity == {"docker-reference": "registry.acme.example/widget:1.0"}

@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The real tools take an approved release by the manual's own lines, and refuse other bytes and keys."""
+
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from quorumseal_addons.release_key.consumer_lines import COMPARE_FILES, consumer_lines
+from quorumseal_addons.release_key.signatures import public_files
+from tests.release_key.keeper import Keeper
+from tests.stage.documents import GOOD, MINUTE, subject
+from tests.stage.keys import secret
+from tests.stage.served import now
+
+MANUAL = (Path(__file__).resolve().parents[2] / "docs/manuals/other-tools.md").read_text()
+FILE = "widget.tar.gz"
+SLOW = pytest.mark.slow
+
+
+def line_of(begins: str) -> str:
+    found = re.search(rf"(?m)^{begins} (.*\\\n)*.*", MANUAL)
+    assert found, begins
+    return found[0]
+
+
+def accepts(line: str, folder: Path) -> bool:
+    environment = {**os.environ, "HOME": str(folder), "GNUPGHOME": str(folder)}
+    return subprocess.run(["sh", "-c", line], cwd=folder, env=environment, check=False).returncode == 0
+
+
+def pin(label: str, folder: Path) -> None:
+    for name, data in public_files("acme", secret(label)):
+        (folder / f"acme{Path(name).suffix}").write_bytes(data)
+
+
+@pytest.mark.parametrize("label", ["release", "release/p256"])
+@pytest.mark.parametrize(
+    "tool",
+    [
+        "gpg",
+        "ssh-keygen",
+        "openssl",
+        pytest.param("cosign", marks=SLOW),
+        pytest.param("slsa-verifier", marks=SLOW),
+    ],
+)
+def test_a_stock_tool_accepts_an_approved_release_and_no_other_bytes_or_key(
+    tmp_path: Path, tool: str, label: str
+) -> None:
+    if shutil.which(tool) is None:
+        pytest.skip(f"stock tools, for want of {tool}")
+    keeper = Keeper(tmp_path, label, at=now() - 10 * MINUTE)
+    asked = keeper.office.release(artifacts=(subject("linux/widget", b"elf"), subject(FILE)))
+    for name, data in {**keeper.files(asked), FILE: GOOD}.items():
+        (tmp_path / name).write_bytes(data)
+    printed = consumer_lines("acme", keeper.key.public).get(tool)
+    assert printed is None or (printed in MANUAL and COMPARE_FILES in MANUAL)
+    line = f"{printed} && {COMPARE_FILES}" if printed else line_of(tool)
+
+    pin(f"mallory/{label}", tmp_path)
+    assert not accepts(line, tmp_path)
+    pin(label, tmp_path)
+    assert accepts(line, tmp_path)
+    (tmp_path / FILE).write_bytes(b"evil")
+    sums = tmp_path / "SHA256SUMS"
+    sums.write_text(f"{subject(FILE, b'evil').digest.sha256.hex()}  {FILE}\n")
+    assert not accepts(line, tmp_path)
