@@ -20,6 +20,7 @@ _DECISIONS: Final = "signer_agent.decisions"
 _RELEASES: Final = "signer_agent.releases"
 _ORGANISATION: Final = "signer_agent.organisation"
 _OPERATOR: Final = "coordinator.operator"
+_PHONE: Final = "quorumseal_addons.pages.phone"
 _RELEASE_KEY: Final = "quorumseal_addons.release_key"
 _AUDIT: Final = "quorumseal_addons.audit"
 
@@ -74,6 +75,7 @@ COMMANDS: Final = {
         f"{_OPERATOR}.restore_command", "restore from a backup, or from an agent's copy"
     ),
     "coordinator rotate-key": Command(f"{_OPERATOR}.rotate_key_command", "propose a new key for the log"),
+    "approval-page": Command(f"{_PHONE}.page_command", "write the page on which phones approve"),
 
     "release-key create": Command(f"{_RELEASE_KEY}.create_command", "set up a key for gpg and other tools"),
     "release-key sign": Command(f"{_RELEASE_KEY}.sign_command", "sign a release that its quorum approved"),
@@ -108,7 +110,7 @@ GROUPS: Final = {
 
 # The other seams of add-ons; ``quorumseal.seams`` says what each module must have.
 INSPECTORS: Final[tuple[str, ...]] = ("quorumseal_addons.inspect.inspector",)
-AGENT_SERVICES: Final[tuple[str, ...]] = ()
+AGENT_SERVICES: Final[tuple[str, ...]] = (f"{_PHONE}.comparison",)
 COORDINATOR_SERVICES: Final[tuple[str, ...]] = (
     f"{_RELEASE_KEY}.service",
     "quorumseal_addons.notifications.service",
@@ -117,7 +119,7 @@ COORDINATOR_SERVICES: Final[tuple[str, ...]] = (
     "quorumseal_addons.timestamps.service",
     "quorumseal_addons.exports.service",
 )
-PASSKEY_INVITERS: Final[tuple[str, ...]] = ()
+PASSKEY_INVITERS: Final[tuple[str, ...]] = (f"{_PHONE}.invitation",)
 IMAGE_READERS: Final[tuple[str, ...]] = ("quorumseal_addons.images.description",)
 IMAGE_VERIFIERS: Final[tuple[str, ...]] = ("quorumseal_addons.images.verification",)
 """At most one, with ``judge_image(address, known, demands)``."""

@@ -56,6 +56,18 @@ def test_a_newcomer_is_listed_with_the_keys_of_the_enrolment_and_witnesses() -> 
     assert "eve" not in machine.policy.persons
 
 
+def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_owner() -> None:
+    office, both = GovernedOffice(), {"eve": names("security"), "bob": names("")}
+    office.grant(enrolment("eve/phone", agent_key=None), enrolment("bob/phone", agent_key=None), add=both)
+    next_phones = [enrolment(f"{name}/2/phone", agent_key=None) for name in both]
+    unnamed, named = office.wish(*next_phones), office.wish(*next_phones, add=both)
+    check_change(named, office.memory, at=office.now)
+    assert holds(unnamed, "eve", "eve/phone")
+    assert holds(unnamed, "bob", "bob bob/phone bob/witness")
+    assert holds(named, "eve", "eve/2/phone")
+    assert holds(named, "bob", "bob bob/2/phone bob/witness")
+
+
 @pytest.mark.parametrize(
     ("enrolled", "wishes", "says"),
     [

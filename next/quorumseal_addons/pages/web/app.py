@@ -10,13 +10,17 @@ from starlette.routing import Route
 from starlette.types import ASGIApp
 
 from quorumseal.seams.outlets import OutletHost
+from quorumseal_addons.pages.phone import relay
 from quorumseal_addons.pages.settings import PagesSettings
 from quorumseal_addons.pages.web.page_routes import apologise, page_routes
 from quorumseal_addons.pages.web.reading import NOT_FOUND
 from quorumseal_addons.pages.web.request_filter import RequestFilter
 from quorumseal_addons.pages.web.threads import PageThreads
 
-MOUNTS: Final[Sequence[Callable[[OutletHost, PagesSettings, PageThreads], Sequence[Route]]]] = (page_routes,)
+MOUNTS: Final[Sequence[Callable[[OutletHost, PagesSettings, PageThreads], Sequence[Route]]]] = (
+    page_routes,
+    relay.routes,
+)
 """Each returns routes, and gets threads of its own: readers of pages cannot hold up a decision."""
 
 

@@ -81,7 +81,7 @@ class PagesServer:
                 access_log=False,
                 proxy_headers=False,
                 server_header=False,
-                limit_concurrency=MAX_CONNECTIONS,
+                limit_concurrency=2 * MAX_CONNECTIONS,  # it also counts the tasks of those just ended
                 timeout_keep_alive=MAX_REQUEST_SECONDS,
                 timeout_graceful_shutdown=_DRAIN_SECONDS,
                 h11_max_incomplete_event_size=_MAX_HEAD_BYTES,

@@ -1,0 +1,133 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the coordinator tells the approval page, and takes from it.  Each function blocks."""
+
+from typing import Annotated, Final, TypeAlias
+
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Approval
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.encodings import Base64, encode_base64
+from quorumseal.proofs.strict_json.document import JsonValue
+from quorumseal.proofs.strict_json.objects import Between, JsonObject
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.record.attached import Attached
+from quorumseal.record.record import digests_to_read
+from quorumseal.record.requests import record_requests
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules import labels
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.cases import Case, cases_of, load_case
+from quorumseal.rules.history import History
+from quorumseal.rules.policies import load_policy
+from quorumseal.rules.proposals import open_enrolment
+from quorumseal.rules.standing import Condition, standing_of
+from quorumseal.rules.state import LogState
+from quorumseal.rules.statements import find_decided_request
+from quorumseal.seams.passkeys import PasskeyHost
+from quorumseal.value import instant_text
+from quorumseal.wire.messages import read_object
+
+NOT_ASKED: Final = "phone.not_asked"
+"""Also for a request that is unknown: a stranger learns nothing."""
+_STANDINGS: Final = {
+    Condition.GOOD: "published",
+    Condition.PROVISIONAL: "published",
+    Condition.AWAITS_WITNESS: "approved",
+}
+
+Answer: TypeAlias = dict[str, JsonValue]
+
+
+class Signed(JsonObject):
+    """What the page sends."""
+
+    envelope: Envelope
+    attachments: Annotated[tuple[Base64, ...], Between(0, 2)]
+
+
+def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answer:
+    """Return signed bytes, which the page checks, and how it stands, which is the coordinator's word.
+
+    Only the links of messages have the digest of an open request.  Bundles make it public, so after the end
+    no attachment is given out.
+    """
+    with host.log() as (state, history):
+        case = _find_case(request, state, history)
+        keys = (key for each in case.ceremony.policy.signers if each.name == name for key in each.keys)
+        require(any(_is_of(page, key, state) for key in keys), NOT_ASKED)
+        cases = cases_of(history, case.request.product, case.request.version)
+        records = record_requests(cases, {}, state, history, Attached({}), at=host.now())
+        record = next(each for each in records if each.digest == request)
+        signed = load_policy(history, case.request.policy).signed
+        standing = "open" if record.is_open else _ending_of(case, host, state, history)
+    attachments = host.attachments(digests_to_read([case])) if record.is_open else {}
+    decisions = (
+        read_body(logged.entry, Envelope).to_json()
+        for logged, each in zip(case.chain[1:], case.ceremony.decisions, strict=False)
+        if not (isinstance(each.decision, Approval) and each.key.id in state.blocked)
+    )
+    return {
+        "root": encode_base64(signed.roots[-1].payload),
+        "policy": encode_base64(signed.policy.payload),
+        "request": read_body(case.chain[0].entry, Envelope).to_json(),
+        "decisions": [*decisions],
+        "attachments": {digest: encode_base64(each.data) for digest, each in attachments.items()},
+        "state": standing,
+        "until": instant_text(record.commits_at or record.deadline),
+        "ratifies": record.ratifies,
+        "missing": record.missing,
+        "awaits": [*record.awaits],
+    }
+
+
+def take_decision(host: PasskeyHost, page: str, body: bytes) -> Answer:
+    """The writer sees only what a listed passkey has signed, and not twice: bundles are public."""
+    sent = read_object(body, Signed)
+    envelope = sent.envelope
+    with host.log() as (state, history):
+        case = _find_case(find_decided_request(envelope.payload) or "", state, history)
+        signed = case.ceremony.policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
+        require(any(_is_of(page, each.key, state) for each in signed), NOT_ASKED)
+    if not case.has_decision(digest_of(envelope.payload)):
+        require(case.ending is None, "ceremony.ended", release=case.release)
+        host.submit(envelope, [Attachment(data=each) for each in sent.attachments])
+    return {}
+
+
+def check_invitation(host: PasskeyHost, key_id: str) -> Answer:
+    """So that a link that is over makes no passkey."""
+    host.check_invitation(key_id)
+    return {}
+
+
+def take_enrolment(host: PasskeyHost, body: bytes) -> Answer:
+    envelope = read_object(body, Signed).envelope
+    enrolment = open_enrolment(envelope)
+    require(enrolment.agent_key is None, "enrolment.keys")
+    try:
+        host.check_invitation(enrolment.voucher.id)  # no stranger gets as far as the writer
+    except Refusal as refusal:
+        if refusal.code != "invitation.used":  # perhaps by this very passkey, and the answer was lost
+            raise
+    host.enrol(envelope)
+    return {}
+
+
+def _find_case(request: str, state: LogState, history: History) -> Case:
+    if request in state.open:
+        return state.open[request]
+    require(bool(history.find(labels.ceremony(request), newest=1)), NOT_ASKED)
+    return load_case(history, request)
+
+
+def _is_of(page: str, key: Key, state: LogState) -> bool:
+    return key.is_passkey and key.application == page and key.id not in state.blocked
+
+
+def _ending_of(case: Case, host: PasskeyHost, state: LogState, history: History) -> str:
+    if not case.is_committed:
+        return "ended"
+    if not case.request.action.releases:
+        return "stopping"
+    return _STANDINGS.get(standing_of(case, state, history, at=host.now()).condition, "stopped")

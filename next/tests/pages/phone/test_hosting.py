@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The page is written for a host, and agents compare it there."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import Any
+
+import pytest
+
+from quorumseal.cli.main import main
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.value import replace
+from quorumseal_addons.pages.phone.comparison import compare_pages
+from quorumseal_addons.pages.phone.page_file import write_page
+from tests.stage.documents import signer
+from tests.stage.keys import key
+from tests.stage.office import POLICY, Office
+from tests.stage.web import page, serving
+
+OURS = write_page("https://releases.acme.example")
+
+
+class Agent:
+    """Its policy lists a passkey of pia for one page."""
+
+    def __init__(self, origin: str) -> None:
+        pia = replace(signer("pia", "security"), keys=(replace(key("pia/phone"), application=origin),))
+        self._office = Office(signers=(*(each for each in POLICY.signers if each.name != "bob"), pia))
+        self.troubles: list[str] = []
+
+    @contextmanager
+    def log(self) -> Iterator[Any]:
+        yield self._office.state, self._office.store
+
+    def report(self, _add_on: str, _about: str, trouble: ExplainedError | None) -> bool:
+        self.troubles += [trouble.reason] if trouble else []
+        return False
+
+
+@pytest.mark.parametrize(
+    ("answer", "says"),
+    [
+        (page(OURS), ""),
+        (page(OURS + b" "), "shows another page"),
+        (
+            page(OURS.replace(b"connect-src https://releases", b"connect-src https://evil")),
+            "shows another page",
+        ),
+        (page(OURS, header="Refresh: 0; url=https://evil.example"), "shows another page"),
+        ([], "was not compared"),
+    ],
+)
+def test_agents_compare_the_hosted_page_byte_by_byte(answer: list[bytes], says: str) -> None:
+    with serving(lambda _: answer) as address:
+        agent: Any = Agent(origin := f"http://localhost:{address.partition(':')[2]}")
+        assert compare_pages(agent) == (not says)
+    assert [each.startswith(f"approval page for pia: {origin} {says}") for each in agent.troubles] == [
+        True
+    ] * bool(says)
+
+
+@pytest.mark.parametrize(
+    "url", ["http://acme.example", "https://acme.example/x", 'https://a.example"><script>']
+)
+def test_only_an_origin_is_written_into_the_page(url: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["approval-page", url]) == 2
+    assert not capsys.readouterr().out
