@@ -33,8 +33,12 @@ _CODES: Final = {
     "an approver lacked files, or had other bytes": "files-missing other-bytes",
     "what an approver found is missing": "findings-missing",
     "a colleague's machine warned": "colleague-warned",
+    "the last evidence or the job is unreadable": "baseline-evidence job-unreadable",
+    "the requester's reason is missing": "reason-missing",
+    "it overlaps with another request or release": "other-files other-release other-request shared-files",
+    "it is revoked or held, or was never released": "stopped never-released",
     "a check is waived": "waiver",
-    "it lifts a revocation or a hold": "lift",
+    "it lifts a revocation or a hold": "lift lift-unknown",
     "it was rejected or held": "rejected rejected-before held-before",
     "its name or version may mislead": "lower-version look-alike-version look-alike-name",
 }

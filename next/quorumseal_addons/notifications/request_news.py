@@ -2,7 +2,7 @@
 """What there is to say about one request: who must decide, that the glass is broken, that it has failed."""
 
 from collections.abc import Iterable, Iterator
-from datetime import datetime
+from datetime import datetime, timedelta
 from typing import Final
 
 from quorumseal.kernel.policy import Action
@@ -18,6 +18,8 @@ from quorumseal_addons.notifications.approvals import count_warnings, tell_appro
 from quorumseal_addons.notifications.notification import Notification, everybody
 from quorumseal_addons.notifications.reminders import half_time, newest_of, reminder_times
 
+_TIME_TO_APPROVE_ONES_OWN: Final = timedelta(minutes=1)
+"""Where the requester counts, ``start`` approves a moment after it asks."""
 _ASKS: Final = {
     "release": "Decide on {}",
     "ratification": "Ratify the break-glass of {}",
@@ -60,7 +62,7 @@ class RequestNews:
             kind="decide",
             about=request.digest,
             round=f"{newest_of(self._asked_at, times, at=now)} {request.deadline}",
-            at=now,
+            at=max(now, self._asked_at + _TIME_TO_APPROVE_ONES_OWN) if name == request.requester else now,
             to=frozenset({name}),
             subject=_ASKS[request.kind].format(self._name) + count_warnings(request),
             paragraphs=(

@@ -29,6 +29,15 @@ def test_approvers_are_asked_at_once_at_any_hour_and_only_once() -> None:
     assert office.told(HOUR) == {}
 
 
+def test_a_requester_who_counts_is_asked_only_if_they_have_not_approved_after_a_minute() -> None:
+    office = PostOffice()
+    office.release()
+    office.ask("alice", "revoke")
+    subject = "Urgent: decide whether to revoke widget 1.0"
+    assert office.told() == {subject: "bob carol dan"}
+    assert office.told(MINUTE) == {subject: "alice"}
+
+
 def test_a_phone_is_asked_after_the_agents_and_hears_only_the_kinds_of_what_they_found() -> None:
     office = PostOffice(signers=WITH_PHONE)
     asked = office.ask(notes=office.because("LURE"))
