@@ -3,16 +3,23 @@
 
 import shutil
 import subprocess
+import threading
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from coordinator.publication.publisher import Publisher
+from coordinator.server.host import CoordinatorHost
 from quorumseal.kernel.statements import Request
+from quorumseal.seams.host import start_services
+from quorumseal_addons.exports import service
 from tests.stage.agents import open_laptops
+from tests.stage.desk import eventually
 from tests.stage.documents import signer
 from tests.stage.office import POLICY
 from tests.stage.people import People
+from tests.stage.served import Served
 
 pytestmark = pytest.mark.slow
 KEYS = {"alice": "alice alice/p256", "dan": "dan dan/stick"}
@@ -49,3 +56,21 @@ def test_nothing_is_written_of_a_release_that_is_revoked(people: People) -> None
     people.office.release(action="revoke")
     people.run("rita", export_line(people, asked), ends=4)
     assert not (people.folder / "out").exists()
+
+
+def test_the_coordinator_publishes_them_if_its_settings_say_so(tmp_path: Path) -> None:
+    settings, stop = tmp_path / "coordinator.toml", threading.Event()
+    settings.write_text("")
+    with Served(f"sqlite:///{tmp_path / 'coordinator.sqlite'}") as served:
+        host = CoordinatorHost(served.writer, Publisher(served.writer, []), settings)
+        asked = served.approve(served.ask())
+        served.witness()
+        service.serve(host, stop)  # returns at once
+        settings.write_text("[exports]\napprovals = true\n")
+        (thread,) = start_services([service.__name__], host, stop)
+        names = eventually(lambda: dict(host.published(asked.digest).beside))
+        stop.set()
+        thread.join()
+    assert {*names} == {
+        f"approvals/{who}.{end}" for who in ("alice", "carol") for end in ("pub", "sigstore.json")
+    }
