@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``release-key create`` and ``sign``, and the key's lines in policy.toml."""
+"""``release-key create`` and ``sign``."""
 
 import io
 import json
@@ -14,23 +14,18 @@ from typing import Any
 import pytest
 
 from quorumseal.cli.main import main
-from quorumseal.governance.commented_file import write_plan, write_release_key
-from quorumseal.governance.differences import compare_policies
+from quorumseal.governance.commented_file import write_plan
 from quorumseal.governance.plan import plan_of
 from quorumseal.governance.policy_file import read_plan
-from quorumseal.governance.words import fingerprint
-from quorumseal.governance.workability import check_plan
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file, write_file
 from quorumseal.value import replace
 from quorumseal_addons.release_key.questions import Answer as Signed
 from quorumseal_addons.release_key.questions import Question
-from tests.governance.acme import GovernedOffice
 from tests.keys import ssh
-from tests.release_key.keeper import RULES, listing
-from tests.stage.documents import MINUTE, names
-from tests.stage.keys import key, secret
+from tests.release_key.keeper import RULES
+from tests.stage.documents import MINUTE
 from tests.stage.office import POLICY, ROOT, Office
-from tests.stage.served import now, refusal_of
+from tests.stage.served import now
 from tests.stage.team import Answer
 
 CREATE = "release-key create --product widget --trust trust.json --json"
@@ -130,33 +125,3 @@ def test_a_key_in_a_token_signs_as_the_manual_says(tmp_path: Path, monkeypatch: 
 
     assert "signatures" in sign_as_set_up(with_token, with_token(CREATE).json["release_key"]).json
     assert not Path("quorumseal-release-key/release.key").exists()
-
-
-@pytest.mark.parametrize(
-    ("lines", "says"),
-    [
-        (write_release_key(*listing(products="nothing")), "no rule is for a release of it"),
-        (write_release_key(*listing(products="")), "must name a product"),
-        (write_release_key(*listing()) + write_release_key(*listing("other")), "2 release keys for widget"),
-        (write_release_key(*listing("dan/phone")), "as ssh-add -L shows it"),
-        (f'[[release_key]]\nkey = "{secret("dan/stick").public.ssh_line}"', "as ssh-add -L shows it"),
-        ('[[release_key]]\nkey = "ssh-ed25519 !"', "as ssh-add -L shows it"),
-    ],
-    ids=lambda each: each[-24:],
-)
-def test_policy_toml_takes_one_plain_key_for_each_product(lines: str, says: str) -> None:
-    assert says in str(refusal_of(lambda: check_plan(read_plan(PLAN + lines), is_founding=False)))
-
-
-def test_one_more_product_under_a_key_is_shown_as_weakening_all_of_them() -> None:
-    old, new = (replace(POLICY, release_keys=listing(products=each)) for each in ("widget", "widget toy"))
-    [shown] = compare_policies(ROOT, old, ROOT, new)
-    assert shown.weakens
-    assert "whoever can release one of these can release all (was: widget)" in shown.text
-
-
-def test_a_release_key_is_revoked_by_its_fingerprint() -> None:
-    office = GovernedOffice()
-    office.change(release_keys=listing())
-    policy = office.wish(revoke=names(fingerprint(key("release")))).policy
-    assert (policy.release_keys, [each.id for each in policy.revoked_keys]) == ((), [key("release").id])

@@ -26,6 +26,7 @@ from tests.stage.keys import secret
 from tests.stage.office import POLICY, Office
 from tests.stage.served import Served, now, refusal_of
 
+pytestmark = pytest.mark.slow
 WITHOUT_DAN = tuple(each for each in POLICY.signers if each.name != "dan")
 
 

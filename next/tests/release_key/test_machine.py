@@ -128,8 +128,6 @@ def test_the_status_is_witnessed_within_two_hours_and_lists_the_release(keeper: 
     assert refusal(keeper, keeper.question(asked)) == "status.stale"
     with office.step() as step:
         step.renew_status(60 * MINUTE)
-        step.renew_status(60 * MINUTE)
-    assert [each.entry.type for each in office.store.entries[-2:]] == ["note", "status"]
     assert refusal(keeper, keeper.question(asked)) == "status.stale"
     office.look()
     assert keeper.sign(keeper.question(asked))

@@ -1,0 +1,61 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Release keys in policy.toml, and on the screen of those who sign it (A5)."""
+
+import pytest
+
+from quorumseal.governance.commented_file import write_plan, write_release_key
+from quorumseal.governance.differences import compare_policies
+from quorumseal.governance.plan import plan_of
+from quorumseal.governance.policy_file import read_plan
+from quorumseal.governance.words import fingerprint
+from quorumseal.governance.workability import check_plan
+from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.value import replace
+from tests.governance.acme import GovernedOffice
+from tests.stage.documents import names
+from tests.stage.keys import key, secret
+from tests.stage.office import POLICY, ROOT
+from tests.stage.served import refusal_of
+
+PLAN = write_plan(plan_of(ROOT, POLICY))
+
+
+def listing(label: str = "release", products: str = "widget") -> tuple[ReleaseKey, ...]:
+    return (ReleaseKey(key=key(label), products=names(products)),)
+
+
+@pytest.mark.parametrize("label", ["release", "release/p256"])
+def test_a_release_key_is_read_as_it_was_written(label: str) -> None:
+    plan = read_plan(write_plan(plan_of(ROOT, replace(POLICY, release_keys=listing(label)))))
+    check_plan(plan, is_founding=False)
+    assert plan.release_keys == listing(label)
+
+
+@pytest.mark.parametrize(
+    ("lines", "says"),
+    [
+        (write_release_key(*listing(products="nothing")), "no rule is for a release of it"),
+        (write_release_key(*listing(products="")), "must name a product"),
+        (write_release_key(*listing()) + write_release_key(*listing("other")), "2 release keys for widget"),
+        (write_release_key(*listing("dan/phone")), "as ssh-add -L shows it"),
+        (f'[[release_key]]\nkey = "{secret("dan/stick").public.ssh_line}"', "as ssh-add -L shows it"),
+        ('[[release_key]]\nkey = "ssh-ed25519 !"', "as ssh-add -L shows it"),
+    ],
+    ids=lambda each: each[-24:],
+)
+def test_policy_toml_takes_one_plain_key_for_each_product(lines: str, says: str) -> None:
+    assert says in str(refusal_of(lambda: check_plan(read_plan(PLAN + lines), is_founding=False)))
+
+
+def test_one_more_product_under_a_key_is_shown_as_weakening_all_of_them() -> None:
+    old, new = (replace(POLICY, release_keys=listing(products=each)) for each in ("widget", "widget toy"))
+    [shown] = compare_policies(ROOT, old, ROOT, new)
+    assert shown.weakens
+    assert "whoever can release one of these can release all (was: widget)" in shown.text
+
+
+def test_a_release_key_is_revoked_by_its_fingerprint() -> None:
+    office = GovernedOffice()
+    office.change(release_keys=listing())
+    policy = office.wish(revoke=names(fingerprint(key("release")))).policy
+    assert (policy.release_keys, [each.id for each in policy.revoked_keys]) == ((), [key("release").id])
