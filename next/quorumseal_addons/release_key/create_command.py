@@ -133,7 +133,7 @@ def _draw(setup: Setup, listed: ReleaseKey, folder: Path) -> None:
     screen.add(f"Its fingerprint, for the root to compare: {setup.key}")
     names = all_of([Path(each).name for each in setup.public_files])
     for_operator = (
-        "1. The operator adds this to coordinator.toml (if that is on another machine, through ssh):"
+        "1. The operator adds this to coordinator.toml (through ssh, if that is elsewhere):"
     )
     _draw_lines(screen, for_operator, setup.settings.splitlines())
     for_root = "2. A member of the root runs quorumseal policy edit, and adds at the end:"
