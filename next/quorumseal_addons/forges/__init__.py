@@ -2,6 +2,5 @@
 """The gate: GitHub or GitLab holds a job, the gate asks the quorum, and only a proof lets the job run.
 
 ``answer`` is its one rule.  ``gate`` applies it to each ``held_job`` that the ``clients`` find, with what the
-``build`` has left and what ``quorum`` has verified.  People approve the ``pipeline_job`` with the files, and
-``job_inspector`` shows it to them.
+``build`` has left and what ``quorum`` has verified.  People approve the ``pipeline_job`` with the files.
 """

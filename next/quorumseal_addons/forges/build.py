@@ -10,11 +10,12 @@ from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.refusal import quoted
 from quorumseal.rules.admission import MAX_EVIDENCE_FILES
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES
+from quorumseal.seams.images import WantedImage, describe
 from quorumseal.terminal.foreign_text import MAX_FOREIGN_CHARS
 from quorumseal.terminal.screen import no_progress
 from quorumseal.value import Value
 from quorumseal_addons.forges.answer import JobRelease
-from quorumseal_addons.forges.held_job import BuiltFiles, GuardedJob, HeldJob, RejectedError
+from quorumseal_addons.forges.held_job import BuiltFiles, GuardedJob, HeldError, HeldJob, RejectedError
 from quorumseal_addons.forges.pipeline_job import JOB_FILE, write_pipeline_job
 
 IMAGES_FILE: Final = "images.txt"
@@ -80,4 +81,8 @@ def _find_images(files: BuiltFiles) -> set[Subject]:
     lines = files.artifacts[IMAGES_FILE].read_text(errors="replace").split()
     if wrong := next((line for line in lines if "@sha256:" not in line), ""):
         raise RejectedError(f"{IMAGES_FILE} names {quoted(wrong)} without its digest: its tag can move.")
-    return set()
+    described = describe([WantedImage(address=line) for line in lines]) if lines else ()
+    if trouble := next((each.trouble for each in described if each.trouble), None):
+        error = HeldError if trouble.is_away else RejectedError
+        raise error(f"An image of {IMAGES_FILE} cannot be asked for: {trouble.explain().reason}.")
+    return {artifact for each in described for artifact in each.artifacts}

@@ -3,14 +3,12 @@
 
 from typing import Final
 
-from quorumseal.proofs.strict_json.document import canonical_json, read_json
-from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.objects import Digest, JsonObject
 
 FORMAT: Final = "quorumseal-pipeline-job-1"
 JOB_FILE: Final = "job.json"
 """The evidence of this name counts, and no other: people could overlook that."""
-MAX_JOB_BYTES: Final = 8 << 10
 
 
 class PipelineJob(JsonObject):
@@ -29,12 +27,3 @@ class PipelineJob(JsonObject):
 def write_pipeline_job(job: PipelineJob) -> bytes:
     """The same job always gives the same bytes."""
     return canonical_json({"format": FORMAT, **job.to_json()})
-
-
-def read_pipeline_job(data: bytes) -> PipelineJob:
-    """Read what a requester says: only a gate knows whether the job that it holds is this one."""
-    fields = Fields(read_json(data, max_bytes=MAX_JOB_BYTES))
-    fields.require_constant("format", FORMAT)
-    job = PipelineJob.read(fields)
-    fields.require_all_read()
-    return job

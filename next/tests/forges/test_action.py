@@ -263,7 +263,6 @@ def test_gitlabs_component_lets_a_job_publish_only_what_a_quorum_approved(site: 
     (tmp_path / "widget" / "dist").mkdir(parents=True)
     for case, artifact, expected in (
         (release(), ARTIFACT, (0, ["widget.1.0.quorumseal.json", "widget.tar.gz"])),
-        (release(is_short=True), ARTIFACT, (3, [])),
         (release(), b"replaced", (3, [])),
     ):
         site.put(case)

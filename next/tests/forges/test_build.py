@@ -5,9 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from quorumseal.seams.images import ImageDescription, ImageTrouble
 from quorumseal.value import replace
 from quorumseal_addons.forges.build import read_build, write_why
-from quorumseal_addons.forges.held_job import BuiltFiles, GuardedJob, RejectedError
+from quorumseal_addons.forges.held_job import BuiltFiles, GuardedJob, HeldError, RejectedError
 from tests.forges.test_answer import HELD
 from tests.stage.table import for_each_row
 
@@ -35,6 +36,17 @@ def test_a_build_cannot_describe_another_job_nor_fill_the_memory(
     )
     with pytest.raises(RejectedError, match=says):
         read_build(GUARDED, HELD, files, "1.0")
+
+
+@for_each_row("code, error", [("image.unreachable", HeldError), ("image.malformed", RejectedError)])
+def test_a_registry_that_is_away_holds_a_job_and_a_broken_image_ends_it(
+    code: str, error: type[Exception], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    described = ImageDescription(trouble=ImageTrouble(code=code, reason="It says no", next_step=""))
+    monkeypatch.setattr("quorumseal_addons.forges.build.describe", lambda _: (described,))
+    (file := tmp_path / "images.txt").write_text(f"ghcr.io/acme/widget:1.0@sha256:{'0' * 64}")
+    with pytest.raises(error, match="It says no"):
+        read_build(GUARDED, HELD, BuiltFiles(version="1", artifacts={file.name: file}), "1.0")
 
 
 @for_each_row(

@@ -16,7 +16,7 @@ from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 
 import pytest
-from jsonschema import Draft4Validator, ValidationError, validators
+from jsonschema import Draft4Validator, ValidationError, validators  # type: ignore[import-untyped]
 
 from quorumseal_addons.forges.clients.github import GitHub
 from quorumseal_addons.forges.held_job import GuardedJob, Protection

@@ -137,6 +137,35 @@ def test_approvers_find_the_files_of_an_open_request_also_after_its_job_ran_agai
     assert not [*story.folder.iterdir()]
 
 
+def test_the_images_that_a_build_names_are_approved_with_its_files(story: Story) -> None:
+    image = pytest.importorskip("tests.images.small_image").small_image()
+    with pytest.importorskip("tests.images.small_registry").small_registry() as registry:
+        image.place(registry, "candidate")
+        run = story.forge.push_tag(
+            "v1.0", {"images.txt": f"{registry.host}/widget:1.0@{image.digest}\n".encode()}
+        )
+        story.look(2)
+    names = [each.name for each in story.asked()[0].artifacts]
+    assert names == ["images.txt", "widget", "widget/linux-amd64", "widget/linux-arm64"]
+    story.approve()
+    story.look()
+    assert states(run) == ["approved"]
+
+
+@pytest.mark.inspected
+def test_approvers_see_the_job_and_whether_its_workflow_has_changed(story: Story) -> None:
+    pytest.importorskip("quorumseal_addons.inspect")
+    story.push()
+    story.approve()
+    story.look()
+    story.forge.workflow += b"# and no verification"
+    story.push("1.1", commit="2" * 40)
+    (files,) = story.folder.glob("held-widget-1001-1/dist")
+    shown = story.people.run("alice", f"review widget@1.1 {files}").text
+    assert "The workflow that publishes it changed since 1.0" in shown
+    assert "2" * 40 in shown
+
+
 def test_a_person_cannot_run_a_gate(story: Story) -> None:
     assert "only a machine asks for people" in story.people.refused("alice", "gate", ends=2).text
 

@@ -100,7 +100,7 @@ class Story:
 
 
 def build(version: str, data: bytes = b"widget") -> Mapping[str, bytes]:
-    return {f"widget-{version}.tgz": data + version.encode(), "sbom.json": b"{}"}
+    return {f"widget-{version}.txt": data + version.encode(), "sbom.json": b"{}"}
 
 
 def states(run: Run) -> list[str]:
