@@ -74,6 +74,7 @@ def tls(tmp_path: Path) -> ssl.SSLContext:
     return context
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:Session.login_data")
 @for_each_row("security", ["starttls", "tls"])
 def test_mail_goes_only_to_a_trusted_server(security: str, tmp_path: Path, tls: ssl.SSLContext) -> None:
@@ -90,6 +91,7 @@ def test_mail_goes_only_to_a_trusted_server(security: str, tmp_path: Path, tls: 
     assert paragraphs == [*MESSAGE.notification.paragraphs, f"    {MESSAGE.command}", MESSAGE.link]
 
 
+@pytest.mark.slow
 def test_without_starttls_nothing_is_sent_and_no_servers_words_are_repeated(tmp_path: Path) -> None:
     with mail_receiver() as server:
         table = f'{MAIL}server = "127.0.0.1:{server.port}"\n'

@@ -71,6 +71,7 @@ def test_an_old_answer_is_not_taken_for_the_one_to_this_question(tmp_path: Path)
         Authority(address=read_http_address(url), root=real.root.certificate).fetch_answer(b"commit")
 
 
+@pytest.mark.slow
 def test_a_consumer_who_demands_a_timestamp_takes_only_one_of_this_commit_by_their_authority(
     tmp_path: Path,
 ) -> None:

@@ -210,6 +210,7 @@ BAD: dict[str, tuple[Bad, str]] = {
 }  # fmt: skip
 
 
+@pytest.mark.slow
 @for_each_row("case", BAD)
 def test_malformation_is_refused_by_its_own_code(world: Authorities, case: str) -> None:
     make, refusal = BAD[case]
