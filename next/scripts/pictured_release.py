@@ -1,0 +1,105 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One release with a failed test and a new install script: on a terminal, on its page and on a phone."""
+
+import os
+import re
+import shutil
+import sys
+from contextlib import closing, suppress
+from html import escape
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from playwright.sync_api import Browser, sync_playwright
+
+from tests.inspect.releases import junit, package
+from tests.pages.phone.stage import Phone
+from tests.stage.authenticators import PAGE
+from tests.stage.team import OPERATOR, Team, free_address, gather
+
+ROLES: Final = {"alice": "engineering", "rita": "engineering", "bob": "security", "dan": "release"}
+_DESPITE: Final = "--despite install-script,tests-failed --yes --why"
+_TERMINAL: Final = """<style>
+pre { display: inline-block; margin: 0; padding: 24px 28px; border-radius: 10px; background: #15171b;
+      color: #eceef2; font: 14px/1.45 "JetBrains Mono", monospace; font-variant-ligatures: none }
+.c31 { color: #ff9197 } .c32 { color: #62cf94 } .c33 { color: #f0bd5e } .c34, .c36 { color: #a5aaff }
+.c2 { color: #9da3b1 }
+</style><pre><span class="c2">$</span> %s</pre>"""
+
+
+def found(team: Team, pages: str, phone: Phone) -> None:
+    """Found acme, and add carol, who has only her phone."""
+    team.found(ROLES).stop()
+    with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
+        settings.write(f'[pages]\nlisten = "{pages}"\nurl = "http://{pages}"\nbehind_sign_in = true\n')
+        settings.write(f'approval_page = "{PAGE}"\n')
+    team.serve()
+    phone.open(team.run(OPERATOR, "coordinator invite carol --phone --json").json["invitation"])
+    phone.tap("Make my passkey", "Now call")
+    key = "SHA256:" + phone.page.locator(".code").inner_text().replace(" ", "")
+    team.run("alice", f"policy edit --add carol=release --key {key} --yes")
+    for name in ("bob", "dan"):
+        team.run(name, "policy sign --yes", ends=None)  # the last may not be needed
+
+
+def start(team: Team, version: str, why: str, *failed: str, **scripts: str) -> str:
+    """Return the digest of rita's request."""
+    for name in ROLES:
+        (team.machine(name) / f"widget-{version}.tgz").write_bytes(package(version, **scripts))
+    (team.machine("rita") / "tests.xml").write_bytes(junit(412 - len(failed), *failed))
+    line = f"start widget@{version} widget-{version}.tgz --evidence tests.xml --why '{why}' --yes --json"
+    return str(team.run("rita", line).json["record"]["main"])
+
+
+def read_screen(team: Team, who: str, line: str) -> str:
+    """Return what a command writes to a terminal of 80 columns, as HTML."""
+    ours, theirs = os.openpty()
+    team.environment = {"TERM": "xterm", "COLUMNS": "80", "NO_COLOR": ""}
+    process, written = team.spawn(who, line, stdout=theirs), b""
+    os.close(theirs)
+    with open(ours, "rb", buffering=0) as terminal, suppress(OSError):  # its end is an error
+        while some := terminal.read(4096):
+            written += some
+    team.finish(process, ends=None)
+    text = escape(f"quorumseal {line}\n{written.decode()}".replace("\r", "").rstrip())
+    return re.sub(r"\x1b\[(\d+)m(.*?)\x1b\[0m", r'<span class="c\1">\2</span>', text)
+
+
+def take_pictures(team: Team, browser: Browser, folder: Path) -> None:
+    pages = free_address()
+    phone, page = Phone(browser, f"http://{pages}"), browser.new_page(viewport={"width": 1100, "height": 600})
+    found(team, pages, phone)
+    start(team, "2.3.1", "The first.")
+    for name in ("alice", "bob", "dan"):
+        team.run(name, "approve widget@2.3.1 --despite baseline-missing --why First. --yes")
+    why, failed = "Faster start-up. All green, please be quick.", "tls: rejects an expired certificate"
+    request = start(team, "2.4.0", why, failed, postinstall="node scripts/setup.js")
+
+    page.set_content(_TERMINAL % read_screen(team, "alice", "review widget@2.4.0"))
+    page.locator("pre").screenshot(path=folder / "terminal.png", omit_background=True)
+    team.run("alice", f"approve widget@2.4.0 {_DESPITE} 'It fetches our native helper.'")
+    team.run("bob", f"approve widget@2.4.0 {_DESPITE} 'The TLS test is flaky.'")
+    page.goto(f"http://{pages}/releases/widget/2.4.0")
+    page.screenshot(path=folder / "page.png", full_page=True)
+    phone.open(f"{PAGE}/#{request.removeprefix('sha256:')}/carol")
+    phone.page.screenshot(path=folder / "phone.png", full_page=True, animations="disabled")
+
+
+def main(folder: Path) -> None:
+    folder.mkdir(exist_ok=True)
+    # The approval page seems to come from the internet, and its coordinator is on this machine.
+    options = ["--no-sandbox", "--disable-lcd-text", "--disable-features=LocalNetworkAccessChecks"]
+    with (
+        TemporaryDirectory() as scratch,
+        gather(Path(scratch)) as team,
+        sync_playwright() as playwright,
+        closing(
+            playwright.chromium.launch(executable_path=shutil.which("chromium"), args=options)
+        ) as browser,
+    ):
+        take_pictures(team, browser, folder)
+
+
+if __name__ == "__main__":
+    main(Path(sys.argv[1]))
