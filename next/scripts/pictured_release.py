@@ -58,7 +58,7 @@ def read_screen(team: Team, who: str, line: str) -> str:
     team.environment = {"TERM": "xterm", "COLUMNS": "80", "NO_COLOR": ""}
     process, written = team.spawn(who, line, stdout=theirs), b""
     os.close(theirs)
-    with open(ours, "rb", buffering=0) as terminal, suppress(OSError):  # its end is an error
+    with os.fdopen(ours, "rb", buffering=0) as terminal, suppress(OSError):  # its end is an error
         while some := terminal.read(4096):
             written += some
     team.finish(process, ends=None)
