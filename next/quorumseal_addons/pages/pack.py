@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The pages of an audit pack: files without a script, the same bytes on every day and machine."""
+"""The pages of an audit pack: files without a script, the same bytes on every day."""
 
 from collections.abc import Iterator, Mapping, Sequence
 

@@ -133,4 +133,4 @@ def test_a_month_that_is_too_long_gets_no_totals_and_no_verdict(monkeypatch: pyt
         releases, audit = pages.get("/releases").text, pages.get("/audit").text
         assert pages.get("/releases.csv").status == 500
     assert ("too long" in releases, "that ended" in releases) == (True, False)
-    assert ("too long" in audit, "to explain" in audit, "None of these" in audit) == (True, False, False)
+    assert ("too long" in audit, "to explain" in audit, "None found" in audit) == (True, False, False)

@@ -3,6 +3,7 @@
 "use strict";
 (() => {
   const EVERY = 2000, AT_LEAST_EVERY = 60000, FOCUSABLE = "main :is(a, button)";
+  const REST = 20; // so an open page takes a twentieth of the coordinator's time at most
   const root = document.documentElement, news = document.getElementById("news");
   let loaded = Date.now();
 
@@ -30,12 +31,12 @@
 
   const look = async () => {
     news.textContent = "";
-    const size = document.hidden ? null : await get("/size", "text");
+    const begun = Date.now(), size = document.hidden ? null : await get("/size", "text");
     if (size && (size !== root.dataset.size || Date.now() - loaded > AT_LEAST_EVERY)) {
       const page = await get(location.href, "document");
       if (page) take(page, size);
     }
-    setTimeout(look, EVERY);
+    setTimeout(look, Math.max(EVERY, REST * (Date.now() - begun)));
   };
 
   document.addEventListener("click", async (event) => {

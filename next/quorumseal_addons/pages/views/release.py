@@ -13,7 +13,7 @@ from quorumseal.record.timeline import Event
 from quorumseal.terminal.verdict_line import Viewer, next_commands, request_line, verdict_line
 from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value, replace
-from quorumseal_addons.pages.views.row import badge_of
+from quorumseal_addons.pages.views.row import badge_of, is_routine
 
 MAX_EVENTS: Final = 100
 """So that no member can make a page too large to be shown."""
@@ -52,6 +52,7 @@ class ReleaseView:
         self.findings = sorted(dict.fromkeys(shown), key=lambda each: each.finding.mark.rank)
         self.warnings = [each for each in record.findings if each.finding.is_warning]
         self.witnesses = list(map(witness_owner, record.witnesses))
+        self.says_not_judged = any(is_routine(each.finding) for each in self.findings)
         self.events = record.timeline[-MAX_EVENTS:]
         self._found: set[SharedFinding] = {each for request in record.requests for each in request.findings}
 

@@ -6,6 +6,7 @@ from typing import Final
 
 from quorumseal.kernel.policy import Action
 from quorumseal.record.findings import Finding
+from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record, RequestRecord, State, Task
 from quorumseal.rules.cases import Ending
 from quorumseal.value import Value
@@ -73,6 +74,11 @@ def badge_of(record: Record) -> Badge:
     return _BREAK_GLASS if verdict.break_glass and is_alive else _BADGES[verdict.state]
 
 
+def is_routine(finding: Finding) -> bool:
+    """Every review says that no program judged the code, so a list says something else if it can."""
+    return (finding.code, finding.mark) == ("not-judged", Mark.UNKNOWN)
+
+
 def signers_of(request: RequestRecord) -> tuple[str, ...]:
     return tuple(sorted(each.who for role in request.seats for each in role.signed))
 
@@ -90,7 +96,7 @@ def row_of(record: Record, about: RequestRecord | None = None) -> ReleaseRow:
         version=record.version,
         first_request=record.requests[0].digest,
         badge=Badge("stop", request.kind.capitalize()) if stops else badge_of(record),
-        worst=found[0] if found else None,
+        worst=min(found, key=lambda each: (is_routine(each), each.mark is Mark.CLAIM), default=None),
         more_warnings=max(warnings - 1, 0),
         signed=signers_of(request),
         needed=sum(role.needs for role in request.seats),
