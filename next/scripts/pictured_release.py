@@ -49,7 +49,7 @@ def start(team: Team, version: str, why: str, *failed: str, **scripts: str) -> s
         (team.machine(name) / f"widget-{version}.tgz").write_bytes(package(version, **scripts))
     (team.machine("rita") / "tests.xml").write_bytes(junit(412 - len(failed), *failed))
     line = f"start widget@{version} widget-{version}.tgz --evidence tests.xml --why '{why}' --yes --json"
-    return str(team.run("rita", line).json["record"]["main"])
+    return str(team.run("rita", f"{line} --only-ask").json["record"]["main"])
 
 
 def read_screen(team: Team, who: str, line: str) -> str:
@@ -69,6 +69,8 @@ def read_screen(team: Team, who: str, line: str) -> str:
 def take_pictures(team: Team, browser: Browser, folder: Path) -> None:
     pages = free_address()
     phone, page = Phone(browser, f"http://{pages}"), browser.new_page(viewport={"width": 1100, "height": 600})
+    page.set_default_timeout(90_000)
+    phone.context.set_default_timeout(90_000)
     found(team, pages, phone)
     start(team, "2.3.1", "The first.")
     for name in ("alice", "bob", "dan"):
