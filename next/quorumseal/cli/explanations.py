@@ -169,6 +169,8 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("log.empty", "The organisation is not founded yet", "All founders must join first."),
     ("coordinator.not_founded", "The organisation is not founded yet", "All founders must join first."),
     ("add_on.unknown", "The coordinator does not run this add-on", "Ask its operator."),
+    ("add_on.holders", "Not all holders took part", "They must keep quorumseal agent run going."),
+    ("shares.refused", "The key in shares is unsound: {detail}", *_REPORT),
     ("log.origin", "An earlier log had the same name", "The operator must start the new log again."),
     ("log.time", "The log has an entry that is dated in the future, or before the one it follows", *_CLOCK),
     ("log.policy", "The log has an entry under a policy that was not in force", *_REPORT),

@@ -79,6 +79,10 @@ COMMANDS: Final = {
 
     "release-key create": Command(f"{_RELEASE_KEY}.create_command", "set up a key for gpg and other tools"),
     "release-key sign": Command(f"{_RELEASE_KEY}.sign_command", "sign a release that its quorum approved"),
+    "release-key hand-on": Command(
+        f"{_RELEASE_KEY}.shares.hand_on_command", "pass a key in shares on to other holders"
+    ),
+
     "compare": Command(
         "quorumseal_addons.inspect.compare_command", "show what is new in an artifact", "compared"
     ),
@@ -110,7 +114,10 @@ GROUPS: Final = {
 
 # The other seams of add-ons; ``quorumseal.seams`` says what each module must have.
 INSPECTORS: Final[tuple[str, ...]] = ("quorumseal_addons.inspect.inspector",)
-AGENT_SERVICES: Final[tuple[str, ...]] = (f"{_PHONE}.comparison",)
+AGENT_SERVICES: Final[tuple[str, ...]] = (
+    f"{_RELEASE_KEY}.shares.service",
+    f"{_PHONE}.comparison",
+)
 COORDINATOR_SERVICES: Final[tuple[str, ...]] = (
     f"{_RELEASE_KEY}.service",
     "quorumseal_addons.notifications.service",

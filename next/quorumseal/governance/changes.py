@@ -19,6 +19,7 @@ from quorumseal.governance.workability import check_plan
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.signers import MAX_KEYS_PER_SIGNER, Key
 from quorumseal.rules.proposals import Enrolment, Proposal
+from quorumseal.rules.terms import KeyHolders
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import Value, field, replace
 
@@ -42,6 +43,8 @@ class Wishes(Value):
     renew: bool = False
     renew_root: bool = False
     at_once: bool = False
+    holders: KeyHolders | None = None
+    """Of a release key in shares; None leaves them as they are."""
 
 
 def draft_change(
@@ -72,6 +75,7 @@ def draft_change(
     plan = replace(plan, release_keys=tuple(each for each in plan.release_keys if each.key.id not in doomed))
     check_plan(plan, is_founding=False)
     keyring = replace(old, signing=signing, agents=agents, revoked=_revoke(doomed, wishes.since, memory, at))
+    keyring = replace(keyring, holders=wishes.holders or old.holders)
     past = Past(root=state.root, history=state.policy.lineage, seen=memory.heads[-1])
     proposal = draft(plan, keyring, past, at_once=wishes.at_once, renews_root=wishes.renew_root, at=at)
     check_chosen(proposal, wishes.chosen)

@@ -12,6 +12,7 @@ from typing import Final
 from quorumseal.governance.commented_file import write_plan
 from quorumseal.governance.drafts import Keyring, Past, draft, keyring_of
 from quorumseal.governance.founding import draft_log_change
+from quorumseal.governance.holders import check_holders
 from quorumseal.governance.memory import Memory
 from quorumseal.governance.mistakes import unsafe
 from quorumseal.governance.plan import plan_of
@@ -39,7 +40,7 @@ def check_founding(
     if root is None or root.organisation != organisation:
         raise unsafe(f"What the coordinator proposes does not found {organisation}")
     check_follows(proposal, None, MemoryStore())
-    keyring = replace(keyring_of(policy), revoked=())
+    keyring = replace(keyring_of(policy), revoked=(), holders=None)
     _check_drafted(proposal, root, keyring, Past(), at_once=False, at=at)
     if keyring.keys_of(name) != own:
         raise unsafe(f"The founding does not list the keys of this home, and no others, for {name}")
@@ -72,6 +73,7 @@ def check_change(proposal: Proposal, memory: Memory, *, at: datetime) -> None:
     for each in state.policy.revoked_keys:
         if good_until.get(each.id, len(memory.heads)) > memory.heads.index(each.good_until):
             raise unsafe("The proposal would let a revoked key count for more than it does now")
+    check_holders(state.root.organisation, state.policy, policy)
     if terms.drill != state.terms.drill:
         raise unsafe("A drill stays a drill, and nothing else becomes one", "Found another organisation.")
     check_expiry(policy, at)

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Set
 from typing import Final, TypeAlias
 
 from quorumseal.governance.drafts import keyring_of
+from quorumseal.governance.holders import holders_text
 from quorumseal.governance.memory import Owners
 from quorumseal.governance.plan import EVERYONE, witness_owner
 from quorumseal.governance.words import (
@@ -51,6 +52,7 @@ def describe(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line
         *_rules(policy),
         *_terms(terms_of(policy)),
         *(("release key", release_key_text(each.key, each.products)) for each in policy.release_keys),
+        *([("holders", holders_text(holders))] if (holders := terms_of(policy).holders) else []),
         ("witnesses", f"{some_of(policy.log.threshold, witnesses)} {_WITNESSING}"),
         ("root", f"{root_text(root)} can change everything"),
     ]

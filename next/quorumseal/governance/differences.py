@@ -11,6 +11,7 @@ from operator import itemgetter
 from typing import Final
 
 from quorumseal.governance.drafts import ROOT_ROLE
+from quorumseal.governance.holders import find_new_agents, holders_text
 from quorumseal.governance.memory import Owners
 from quorumseal.governance.plan import EVERYONE, witness_owner
 from quorumseal.governance.words import (
@@ -67,6 +68,7 @@ def compare_policies(
         *_rules(old, new),
         *_log(old, new),
         *_release_keys(old, new),
+        *_holders(old, new),
         *_terms(terms_of(old), terms_of(new)),
         *_unreadable(old_root, old, new_root, new),
         *_changed("holds until", expiry_text(old.expires), expiry_text(new.expires)),
@@ -216,6 +218,18 @@ def _release_keys(old: Policy, new: Policy) -> Iterator[Difference]:
         elif was != now:
             text = release_key_text(key, now) + (f" (was: {all_of(was)})" if was else "")
             yield Difference("release key", text, weakens=was is None or not now <= was)
+
+
+def _holders(old: Policy, new: Policy) -> Iterator[Difference]:
+    was, now = terms_of(old).holders, terms_of(new).holders
+    if now is not None and (was is None or (was.key, was.making) != (now.key, now.making)):
+        yield Difference("holders", f"{holders_text(now)}; each has signed that they made it together")
+        return
+    newcomers = find_new_agents(old, new)
+    weakens = was is not None and (now is None or now.needed < was.needed or bool(newcomers))
+    yield from _changed("holders", holders_text(was), holders_text(now), weakens=weakens)
+    if newcomers:
+        yield Difference("holders", f"a share goes to a new agent of {all_of(newcomers)}", weakens=True)
 
 
 def _terms(was: Terms, now: Terms) -> Iterator[Difference]:

@@ -14,7 +14,7 @@ from quorumseal.kernel.quorum import Need
 from quorumseal.kernel.signers import Key, Signer
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.terms import AgentKey, terms_of
+from quorumseal.rules.terms import AgentKey, KeyHolders, terms_of
 from quorumseal.value import Value, replace
 
 USUAL_LIFE: Final = timedelta(days=365)
@@ -29,6 +29,7 @@ class Keyring(Value):
     origin: str
     log_key: Key
     revoked: tuple[RevokedKey, ...] = ()
+    holders: KeyHolders | None = None
 
     def keys_of(self, name: str) -> tuple[Key, ...]:
         """Return somebody's signing keys, and then that of their agent."""
@@ -51,6 +52,7 @@ def keyring_of(policy: Policy) -> Keyring:
         origin=policy.log.origin,
         log_key=policy.log.key,
         revoked=policy.revoked_keys,
+        holders=terms_of(policy).holders,
     )
 
 
@@ -74,6 +76,7 @@ def draft(
         plan.terms,
         agents=tuple(AgentKey(name=name, key=key) for name, key in agents.items()),
         at_once=at_once,
+        holders=_draft_holders(plan, keyring.holders),
     )
     policy = Policy(
         root=root.digest if root_payload is None else digest_of(root_payload),
@@ -125,6 +128,14 @@ def _draft_root(plan: Plan, signers: tuple[Signer, ...], present: Root | None, *
         return present
     previous = None if present is None else present.digest
     return Root(organisation=plan.organisation, previous=previous, signers=members, quorum=quorum)
+
+
+def _draft_holders(plan: Plan, holders: KeyHolders | None) -> KeyHolders | None:
+    """Holders go with their key, and whoever leaves is none any more."""
+    if holders is None or all(each.key.id != holders.key for each in plan.release_keys):
+        return None
+    names = holders.names.intersection(plan.roles_of)
+    return replace(holders, names=names, one_administrator=holders.one_administrator & names)
 
 
 def _draft_log(plan: Plan, keyring: Keyring, agents: Mapping[str, Key]) -> Log:

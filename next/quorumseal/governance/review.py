@@ -7,6 +7,7 @@ from datetime import datetime
 from quorumseal.governance.advice import advise
 from quorumseal.governance.differences import Difference, compare_policies
 from quorumseal.governance.drafts import keyring_of
+from quorumseal.governance.holders import warn_of_holders
 from quorumseal.governance.memory import Memory
 from quorumseal.governance.words import all_of, key_text
 from quorumseal.kernel.policy import Policy, Root
@@ -14,6 +15,7 @@ from quorumseal.kernel.quorum import count_seats
 from quorumseal.proofs.signatures.dsse import Signature
 from quorumseal.rules import labels
 from quorumseal.rules.cases import Case, labelled_cases
+from quorumseal.rules.policies import all_policies
 from quorumseal.rules.proposals import Proposal, awaited_signers, must_wait
 from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.state import LogState
@@ -50,6 +52,7 @@ def review_change(proposal: Proposal, memory: Memory, *, at: datetime) -> Review
                 else []
             ),
             *_doubtful_keys(policy, memory),
+            *warn_of_holders([each.policy for each in all_policies(memory.history)], policy),
             *(each for each in advise(root, policy, at=at) if each not in known),
         ),
         unknowns=tuple(_to_compare(policy, state.policy)),

@@ -3,11 +3,11 @@
 
 import re
 from datetime import timedelta
-from typing import Annotated, Final
+from typing import Annotated, Final, TypeAlias
 
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
-from quorumseal.proofs.strict_json.objects import Between, JsonObject, Name
+from quorumseal.proofs.strict_json.objects import Between, Digest, JsonObject, Name, hex_format
 from quorumseal.refusal import FormatError
 from quorumseal.rules.calendar import Calendar, Span, WorkingTime
 from quorumseal.rules.notes import find_notes
@@ -15,6 +15,9 @@ from quorumseal.rules.notes import find_notes
 _REPOSITORY: Final = (
     r"[a-z0-9][a-z0-9.-]*(/[A-Za-z0-9._~-]+)+(?<!\.git)(@refs/(heads|tags)/([A-Za-z0-9@._/+#-]+\*?|\*))?"
 )
+MIN_NEEDED_HOLDERS: Final = 2
+MAX_HOLDERS: Final = 50
+Confirmation: TypeAlias = Annotated[bytes, hex_format(64)]
 
 
 class AgentKey(JsonObject):
@@ -33,6 +36,25 @@ class Source(JsonObject):
     def check(self) -> None:
         if not re.fullmatch(_REPOSITORY, self.repository):  # with another spelling, nothing would ever pass
             raise FormatError(f"write the source of {self.product} like github.com/acme/widget@refs/tags/*")
+
+
+class Making(JsonObject):
+    """The word of the first holders' agents that they made a key together, in the order of their names."""
+
+    dealings: Digest
+    confirmations: Annotated[tuple[Confirmation, ...], Between(0, MAX_HOLDERS)]
+
+
+class KeyHolders(JsonObject):
+    """The signers whose agents have shares of a release key that no machine has."""
+
+    key: Digest
+    names: Annotated[frozenset[Name], Between(0, MAX_HOLDERS)]
+    needed: Annotated[int, Between(MIN_NEEDED_HOLDERS, MAX_HOLDERS)]
+    """How many of them make a signature."""
+    one_administrator: frozenset[Name]
+    """Those whose machines one person is known to run, who could take their shares."""
+    making: Making
 
 
 class Terms(JsonObject):
@@ -54,6 +76,8 @@ class Terms(JsonObject):
     drill: bool = False
     """One person has all the keys."""
     sources: Annotated[tuple[Source, ...], Between(1)] | None = None
+    holders: KeyHolders | None = None
+    """At most one release key is in shares."""
 
     def source_of(self, product: str) -> str | None:
         return next((each.repository for each in self.sources or () if each.product == product), None)

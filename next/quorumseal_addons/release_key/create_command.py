@@ -28,6 +28,7 @@ from quorumseal_addons.release_key.consumer_lines import COMPARE_FILES, consumer
 from quorumseal_addons.release_key.machine import MEMORY_NAME, begin_memory, read_memory
 from quorumseal_addons.release_key.openpgp import openpgp_fingerprint
 from quorumseal_addons.release_key.questions import TABLE
+from quorumseal_addons.release_key.shares.creation import add_holder_options, create_in_shares
 from quorumseal_addons.release_key.sign_command import add_key_options, key_source
 from quorumseal_addons.release_key.signatures import public_files
 
@@ -36,7 +37,12 @@ Set up a key that signs approved releases for gpg, ssh-keygen, openssl, cosign,
 podman and slsa-verifier. Run this on the machine that shall keep the key: best
 not the coordinator's. Run again, it keeps the key and shows its lines anew.
 
-  quorumseal release-key create --product widget --trust trust.json"""
+  quorumseal release-key create --product widget --trust trust.json
+
+Experimental: with --holders, no machine has the key. A member of the root has
+the holders' running agents make it in shares, and proposes it.
+
+  quorumseal release-key create --product widget --holders ann,bo,cy --needed 2"""
 
 
 class Setup(Value):
@@ -62,9 +68,16 @@ def add_arguments(parser: ArgumentParser) -> None:
         help="(default: %(default)s)",
     )
     add_key_options(parser)
+    add_holder_options(parser)
 
 
 def run(arguments: Namespace) -> int:
+    if arguments.holders or arguments.needed is not None or arguments.one_administrator:
+        if arguments.key or arguments.trust or arguments.passphrase_file:
+            reason = "A key in shares is made anew by its holders, and lies in no file"
+            raise ExplainedError("usage.arguments", reason, "Leave out --key, --trust and --passphrase-file.")
+        create_in_shares(arguments)
+        return Exit.DONE
     folder, passphrase_file = arguments.folder.absolute(), arguments.passphrase_file
     organisation = _prepare(folder, arguments.trust)
     source = key_source(folder, arguments.key)
@@ -132,9 +145,7 @@ def _draw(setup: Setup, listed: ReleaseKey, folder: Path) -> None:
     )
     screen.add(f"Its fingerprint, for the root to compare: {setup.key}")
     names = all_of([Path(each).name for each in setup.public_files])
-    for_operator = (
-        "1. The operator adds this to coordinator.toml (through ssh, if that is elsewhere):"
-    )
+    for_operator = "1. The operator adds this to coordinator.toml (through ssh, if that is elsewhere):"
     _draw_lines(screen, for_operator, setup.settings.splitlines())
     for_root = "2. A member of the root runs quorumseal policy edit, and adds at the end:"
     _draw_lines(screen, for_root, setup.policy.splitlines())

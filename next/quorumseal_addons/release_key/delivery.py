@@ -9,6 +9,7 @@ from functools import partial
 from typing import Final
 
 from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.signers import Key
 from quorumseal.refusal import BadSignatureError
 from quorumseal.rules import labels
 from quorumseal.rules.cases import Case
@@ -23,14 +24,15 @@ from quorumseal_addons.release_key.permission import (
 )
 from quorumseal_addons.release_key.questions import Question, ask, read_command, wrong_answer
 from quorumseal_addons.release_key.service import FOLDER
+from quorumseal_addons.release_key.shares.keeper import Keeper
 from quorumseal_addons.release_key.signatures import files_of, messages_of
 
 _MISSED_FOR: Final = timedelta(days=7)
 """So long it is a trouble that a release can get no signature.  A new key meets many older ones."""
 
 
-def deliver(host: OutletHost, stop: threading.Event) -> None:
-    publish_beside(host, FOLDER, partial(make_files, host), stop, edition=edition_of)
+def deliver(host: OutletHost, stop: threading.Event, keeper: Keeper) -> None:
+    publish_beside(host, FOLDER, partial(make_files, host, keeper=keeper), stop, edition=edition_of)
 
 
 def edition_of(state: LogState, case: Case) -> str:
@@ -38,7 +40,7 @@ def edition_of(state: LogState, case: Case) -> str:
     return "" if key is None else key.id
 
 
-def make_files(host: OutletHost, case: Case) -> Mapping[str, bytes]:
+def make_files(host: OutletHost, case: Case, keeper: Keeper | None = None) -> Mapping[str, bytes]:
     with host.log() as (state, _):
         organisation, key = state.root.organisation, find_release_key(state.policy, case.request.product)
     if key is None:
@@ -50,7 +52,12 @@ def make_files(host: OutletHost, case: Case) -> Mapping[str, bytes]:
             raise
         logging.getLogger(FOLDER).warning("%s, so it gets no signature", refusal.reason)
         return {}
-    signatures = _sign(host, case, messages_of(organisation, case.request, key))
+    messages, holders = messages_of(organisation, case.request, key), state.terms.holders
+    if keeper and holders and holders.key == Key.of(key).id:
+        _require_fresh_status(host)
+        signatures: Mapping[bytes, bytes] = keeper.sign(state, case.request.digest, messages)
+    else:
+        signatures = _sign(host, case, messages)
     try:
         return files_of(organisation, case.request, key, signatures)
     except BadSignatureError:

@@ -7,18 +7,21 @@ from typing import Final
 
 from quorumseal.refusal import Refusal
 from quorumseal.seams.outlets import OutletHost
+from quorumseal_addons.release_key.shares.keeper import Keeper
 
 FOLDER: Final = "signatures"
 _PAUSE_SECONDS: Final = 1.0
 
 
 def serve(host: OutletHost, stop: threading.Event) -> None:
-    while not _has_work(host):
-        if stop.wait(_PAUSE_SECONDS):
-            return
-    from quorumseal_addons.release_key.delivery import deliver
+    keeper = Keeper(host)
+    with keeper.running():  # a key in shares is made before any policy lists it
+        while not _has_work(host):
+            if stop.wait(_PAUSE_SECONDS):
+                return
+        from quorumseal_addons.release_key.delivery import deliver
 
-    deliver(host, stop)
+        deliver(host, stop, keeper)
 
 
 def _has_work(host: OutletHost) -> bool:

@@ -64,6 +64,17 @@ def text_format(parse: Callable[[str], Any], write: Callable[[Any], str] = str) 
     )
 
 
+def hex_format(size: int) -> FieldFormat:
+    """Return the format of so many bytes, in lower-case hexadecimal digits."""
+
+    def parse(text: str) -> bytes:
+        if len(text) != 2 * size or text.strip("0123456789abcdef"):
+            raise FormatError(f"expected {size} bytes in hexadecimal digits")
+        return bytes.fromhex(text)
+
+    return text_format(parse, bytes.hex)
+
+
 def _read_any_object(fields: Fields, name: str) -> dict[str, JsonValue]:
     value = fields.value(name)
     if not isinstance(value, dict):

@@ -1,0 +1,7 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An Ed25519 release key that no machine has: some of its holders' agents sign together.  Experimental.
+
+``group``, ``frost`` (RFC 9591) and ``sharing`` are the mathematics.  The coordinator's ``keeper`` asks
+``questions`` of those who are ``waiting``, for ``making`` and ``signing``, and sees no secret.  In the
+``service`` of ``agent run``, the ``holder`` answers them, and believes only its own replica.
+"""

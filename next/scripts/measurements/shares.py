@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Sign releases with a key in shares, while holders and the coordinator are stopped or killed.
+
+All are processes on loopback.  Each line has the seconds from the end of the last approval to the published
+signatures, and the processor seconds of the coordinator and all agents for the whole release.  Without
+``--deep``, two of three holders sign one release; with it, four of six sign five for each mishap.
+"""
+
+import os
+import signal
+import sys
+import time
+from collections.abc import Callable, Iterable
+from itertools import count
+from pathlib import Path
+from statistics import median
+from subprocess import Popen
+from tempfile import TemporaryDirectory
+
+from tests.stage.team import OPERATOR, THREE, Team, gather
+
+_SIX = {**THREE, "dan": "engineering", "erin": "security", "frank": "release"}
+_PATIENCE_SECONDS = 180
+_VERSIONS = (f"1.{each}" for each in count())
+
+
+def main(*, deep: bool) -> None:
+    roles, needed, times = (_SIX, 4, 5) if deep else (THREE, 2, 1)
+    with TemporaryDirectory() as folder, gather(Path(folder)) as team:
+        team.found(roles, options=f"--publish-to {folder}/published")
+        team.stop()
+        running = {OPERATOR: team.serve(), **{name: team.spawn(name, "agent run") for name in roles}}
+        holders = ",".join(roles)
+        team.run("alice", f"release-key create --product widget --holders {holders} --needed {needed} --yes")
+        for name in [*roles][1:]:
+            team.run(name, "policy sign --yes")
+
+        def restart() -> None:
+            running[OPERATOR].kill()
+            running[OPERATOR].wait()
+            running[OPERATOR] = team.serve()
+
+        mishaps: dict[str, Callable[[], None]] = {
+            f"{needed} of {len(roles)} holders sign": lambda: None,
+            "the coordinator is killed": restart,
+            "one holder is frozen": lambda: running["alice"].send_signal(signal.SIGSTOP),
+            "one holder is killed": running["alice"].kill,
+        }
+        for title, mishap in [*mishaps.items()][: None if deep else 1]:
+            waited, used = zip(*(_release(team, running.values(), mishap) for _ in range(times)), strict=True)
+            spent = "" if mishap is restart else f", {median(used):.2f} s of processor"
+            print(f"{title:28} {median(waited):5.2f} s{spent}", flush=True)
+
+
+def _release(team: Team, running: Iterable[Popen[str]], mishap: Callable[[], None]) -> tuple[float, float]:
+    version, before = next(_VERSIONS), _processor_seconds(running)
+    team.release(version, approvers="bob carol")
+    began = time.monotonic()
+    mishap()
+    while not any(team.folder.glob(f"published/**/widget@{version}.signatures/SHA256SUMS.sig")):
+        if time.monotonic() > began + _PATIENCE_SECONDS:
+            raise SystemExit(f"widget {version} was not signed")
+        time.sleep(0.02)
+    return time.monotonic() - began, _processor_seconds(running) - before
+
+
+def _processor_seconds(running: Iterable[Popen[str]]) -> float:
+    fields = (Path(f"/proc/{each.pid}/stat").read_text().rpartition(")")[2].split() for each in running)
+    return sum(int(each[11]) + int(each[12]) for each in fields) / os.sysconf("SC_CLK_TCK")
+
+
+if __name__ == "__main__":
+    main(deep="--deep" in sys.argv[1:])
