@@ -115,6 +115,7 @@ GROUPS: Final = {
 # The other seams of add-ons; ``quorumseal.seams`` says what each module must have.
 INSPECTORS: Final[tuple[str, ...]] = ("quorumseal_addons.inspect.inspector",)
 AGENT_SERVICES: Final[tuple[str, ...]] = (
+    "quorumseal_addons.inspect.rebuilds.service",
     f"{_RELEASE_KEY}.shares.service",
     f"{_PHONE}.comparison",
 )

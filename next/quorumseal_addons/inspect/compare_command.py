@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal compare``."""
 
+import os
+import re
 import sys
 import time
 from argparse import ArgumentParser, Namespace
@@ -8,7 +10,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from quorumseal.cli.refusals import Exit
+from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.record.findings import MAX_QUOTES, Finding
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import as_name, as_word, visible
@@ -42,7 +44,12 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     names = [name for name in (arguments.old, arguments.new) if name is not None]
-    findings = _compare_files(names, arguments.source, time.monotonic() + _MAX_SECONDS)
+    images, until = [*filter(_is_image, names)], time.monotonic() + _MAX_SECONDS
+    if images and (images != names or arguments.source):
+        reason = "An image in a registry is compared only with another one there"
+        command = "skopeo copy docker://IMAGE docker-archive:FILE"
+        raise ExplainedError("usage.arguments", reason, "Save it as a file:", command=command)
+    findings = _compare_images(names, until) if images else _compare_files(names, arguments.source, until)
     warnings = [each for each in findings if each.is_warning]
     if arguments.json:
         print_json({"needs_explanation": bool(warnings), "findings": plain(findings)})
@@ -52,6 +59,20 @@ def run(arguments: Namespace) -> int:
         _draw(screen, findings)
         screen.command("See every name:", " ".join(["quorumseal", *map(as_word, arguments.typed), "--json"]))
     return Exit.REFUSED if warnings else Exit.DONE
+
+
+def _is_image(name: str) -> bool:
+    """Whether an argument names an image in a registry: no such file, and a tag or digest."""
+    return re.search(r"\w[:@]\w[^/]*$", name) is not None and not os.path.exists(name)  # noqa: PTH110
+
+
+def _compare_images(names: Sequence[str], until: float) -> list[Finding]:
+    from quorumseal_addons.images.reference import read_reference
+    from quorumseal_addons.inspect.contents.memory import Memory
+    from quorumseal_addons.inspect.contents.registry_images import ImageReader, find_image_changes, open_image
+
+    *before, new = (open_image(read_reference(name), until) for name in names)
+    return find_image_changes(before[0] if before else None, new, ImageReader(Memory(), until))
 
 
 def _compare_files(paths: Sequence[str], source: str | None, until: float) -> list[Finding]:

@@ -56,7 +56,10 @@ def inspect_release(
         return Inspection(findings=(Finding(code="not-inspected", mark=Mark.WARNING, says=says),))
     found = inspect(sample, modules)
     # A check of some of the files is no check of the release.
-    is_whole = all(each.path or each.uri for each in sample.artifacts)
+    seen = {each.artifact for each in matching}.union(
+        *(each.requested.subjects for each in files.images if each.matches)
+    )
+    is_whole = seen == set(request.artifacts)
     return found if is_whole else replace(found, checks=frozenset())
 
 

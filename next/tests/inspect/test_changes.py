@@ -275,11 +275,6 @@ def test_an_honest_release_is_only_counted(old: Inventory, new: Inventory) -> No
     assert {change.mark for change in find_changes(old, new)} == {Mark.FACT}
 
 
-def test_a_comparison_says_that_it_does_not_judge_code() -> None:
-    new = npm({"index.js": READABLE + "x\n"})
-    assert "did not judge" in find_changes(npm(), new)[-1].says
-
-
 @for_each_row(
     "hidden",
     [

@@ -3,8 +3,13 @@
 
 import pytest
 
+from quorumseal.rules.notes import RequestNotes
+from quorumseal.value import replace
 from tests.inspect.releases import junit, package
+from tests.stage.documents import DAY, names, need, rule, subject
+from tests.stage.office import ASKERS
 from tests.stage.people import People
+from tests.stage.web import page, serving
 
 pytestmark = [pytest.mark.inspected, pytest.mark.slow]
 
@@ -15,3 +20,80 @@ def test_a_failed_test_and_a_new_install_script_are_signed_only_by_name(people: 
     people.run("rita", "start widget@1.0 widget-1.0.tgz --evidence tests.xml --yes")
     answer = people.refused("alice", "approve widget@1.0 --yes")
     assert "--despite install-script,tests-failed --why TEXT" in answer.err
+    people.paste("alice", answer)
+    shown = people.run("bob", "show widget@1.0").text
+    assert "despite" in shown
+    assert "postinstall: node setup.js" in shown
+    assert "tls: rejects an expired certificate" in shown
+
+
+OLD, NEW = (package(each, postinstall="node setup.js") for each in ("1.0", "1.1"))
+
+
+def warnings_of(people: People, who: str = "bob") -> set[str]:
+    found = people.run(who, "review widget@1.1 --json").json["findings"]
+    return {each["code"] for each in found if each["mark"] in ("alarm", "warning")}
+
+
+def ask_for_next(people: People) -> None:
+    people.build(NEW, "widget-1.1.tgz")
+    people.office.ask(version="1.1", artifacts=(subject("widget-1.1.tgz", NEW),))
+
+
+def test_the_release_before_is_found_here_then_remembered_and_vouches_until_it_is_revoked(
+    people: People,
+) -> None:
+    artifacts = (subject("widget-1.0.tgz", OLD),)
+    people.office.release(artifacts=artifacts)
+    ask_for_next(people)
+    people.build(NEW, "widget-1.0.tgz")
+    assert warnings_of(people) == {"install-script", "baseline-missing"}, "other bytes are no baseline"
+    people.build(OLD, "widget-1.0.tgz")
+    assert warnings_of(people) == set()
+    (people.folder / "widget-1.0.tgz").unlink()
+    assert warnings_of(people) == set()
+    people.office.release(action="revoke", artifacts=artifacts)
+    assert warnings_of(people) == {"install-script"}
+
+
+def test_a_break_glass_vouches_for_nothing(people: People) -> None:
+    people.build(OLD, "widget-1.0.tgz")
+    people.office.release(action="break-glass", artifacts=(subject("widget-1.0.tgz", OLD),))
+    ask_for_next(people)
+    assert warnings_of(people) == {"install-script"}
+
+
+def test_the_release_before_is_downloaded_only_where_the_signer_allows_it(people: People) -> None:
+    with serving(lambda _: page(OLD)) as host:
+        notes = RequestNotes(deadline=people.office.now + DAY, download=f"http://{host}/1.0")
+        people.office.release(artifacts=(subject("widget-1.0.tgz", OLD),), notes=notes.to_json())
+        ask_for_next(people)
+        assert "baseline-missing" in warnings_of(people)
+        home = people.laptops.home("bob")
+        home.write_settings(replace(home.read_settings(), fetch=(f"http://{host}/",)))
+        assert warnings_of(people) == set()
+
+
+@pytest.mark.policy(
+    rules=(
+        rule("release", (need("engineering", 1, "tests"), need("security")), ASKERS, waivable=names("tests")),
+    )
+)
+def test_evidence_decides_its_checks_and_only_a_waiver_gets_past_one_that_fails(people: People) -> None:
+    people.build(junit(3), "good.xml")
+    people.build(junit(3, "tls"), "bad.xml")
+    for version, options in (("1.0", "good.xml"), ("1.1", "bad.xml"), ("1.2", "bad.xml --waive tests")):
+        people.build(package(version), "w.tgz")
+        people.run("rita", f"start widget@{version} w.tgz --evidence {options} --yes")
+        approve = f"approve widget@{version} --yes"
+        if version == "1.0":
+            assert "stating that you checked tests" in people.run("alice", approve).text
+        elif version == "1.1":
+            assert (
+                people.refused("alice", f"{approve} --check tests --despite tests-failed").code
+                == "review.checks"
+            )
+        else:
+            assert (
+                "despite 2 warnings" in people.run("alice", f"{approve} --despite tests-failed,waiver").text
+            )

@@ -22,11 +22,19 @@ def compare_release(sample: Sample, scripted: Collection[str], *, until: float) 
         yield fact("baseline", "No earlier release stands, so everything counts as new")
     else:
         yield fact("baseline", f"Compared with {last.version}")
-    for artifact in sample.artifacts:
+    for artifact in _files_in(sample.artifacts):
         found = _compare_file(sample, artifact, pairs.get(artifact.name), memory, scripted, until)
         yield from (
             place_finding(each, artifact.name) if len(sample.artifacts) > 1 else each for each in found
         )
+    if any(each.uri for each in sample.artifacts):
+        from quorumseal_addons.inspect.contents.registry_images import compare_images
+
+        yield from compare_images(sample, memory, until)
+
+
+def _files_in(artifacts: Sequence[LocalFile]) -> list[LocalFile]:
+    return [each for each in artifacts if each.uri is None]
 
 
 def _compare_file(
@@ -65,7 +73,7 @@ def match_artifacts(sample: Sample) -> dict[str, LocalFile]:
     named = _by_plain_name(sample.baseline.artifacts, sample.baseline.version)
     new = _by_plain_name(sample.artifacts, sample.version)
     found = {each.name: named[name] for name, each in new.items() if name in named}
-    left = [each for each in sample.artifacts if each.name not in found]
+    left = [each for each in _files_in(sample.artifacts) if each.name not in found]
     rest = [each for name, each in named.items() if name not in new]
     if (
         len(left) == len(rest) == 1
@@ -77,4 +85,4 @@ def match_artifacts(sample: Sample) -> dict[str, LocalFile]:
 
 def _by_plain_name(artifacts: Sequence[LocalFile], version: str) -> dict[str, LocalFile]:
     pattern = re.compile(rf"(?<![0-9A-Za-z.])v?{re.escape(version.removeprefix('v'))}(?![0-9A-Za-z])")
-    return {pattern.sub("*", each.name): each for each in artifacts}
+    return {pattern.sub("*", each.name): each for each in _files_in(artifacts)}

@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Asks the inspector without a review around it."""
+
+from hashlib import sha256
+from pathlib import Path
+from typing import Any
+
+from quorumseal.seams.inspectors import LocalFile, Sample
+from quorumseal_addons.inspect.inspector import examine
+from tests.stage.documents import START
+
+
+def local(folder: Path, name: str, content: bytes) -> LocalFile:
+    digest = sha256(content).hexdigest()
+    (folder / digest).write_bytes(content)
+    return LocalFile(name=name, sha256=digest, path=str(folder / digest))
+
+
+def sample(*artifacts: LocalFile, **changes: Any) -> Sample:
+    usual = {"product": "widget", "version": "1.1", "requester": "rita", "at": START}
+    return Sample(artifacts=artifacts, **{**usual, **changes})
+
+
+def codes_of(asked: Sample) -> set[str]:
+    """Return those of warnings and alarms."""
+    return {each.code for each in examine(asked).findings if each.is_warning}

@@ -1,0 +1,166 @@
+# SPDX-License-Identifier: Apache-2.0
+"""From files to findings: no all-clear, no calm without a baseline, and no proof by the requester's word."""
+
+import bz2
+import json
+import lzma
+from pathlib import Path
+
+import pytest
+
+from quorumseal.record.marks import Mark
+from quorumseal.seams.inspectors import Baseline, LocalFile, inspect
+from quorumseal.value import replace
+from quorumseal_addons.inspect.inspector import examine
+from tests.inspect.archives import deb, entry, image, tar, tgz, zipped
+from tests.inspect.releases import junit, package
+from tests.inspect.samples import codes_of, local, sample
+from tests.inspect.test_provenance import DIGEST, GITHUB, SOURCE
+from tests.inspect.test_reader import zstd
+from tests.inspect.test_reports import JOB
+from tests.stage.documents import START, names
+from tests.stage.table import for_each_row
+
+SCRIPTED = package("1.1", postinstall="node setup.js")
+OTHER_JOB = json.dumps(JOB | {"workflow_digest": "sha256:" + "b" * 64}).encode()
+
+
+def before(*artifacts: LocalFile, evidence: tuple[LocalFile, ...] = ()) -> Baseline:
+    return Baseline(version="1.0", asked_at=START, artifacts=artifacts, evidence=evidence)
+
+
+def test_the_calmest_release_is_not_cleared_and_passed_tests_are_a_claim(tmp_path: Path) -> None:
+    old, new = (local(tmp_path, f"w-{each}.tgz", package(each)) for each in ("1.0", "1.1"))
+    found = examine(sample(new, baseline=before(old), evidence=(local(tmp_path, "t.xml", junit(3)),)))
+    marks = {each.code: each.mark for each in found.findings}
+    assert marks == {
+        "not-judged": Mark.UNKNOWN,
+        "tests": Mark.CLAIM,
+        "baseline": Mark.FACT,
+        "files": Mark.FACT,
+    }
+    assert (found.checks, found.failed) == (names("tests"), names("provenance vulnerabilities"))
+
+
+def test_an_install_script_alarms_however_the_release_before_is_gone(tmp_path: Path) -> None:
+    old, new = (
+        local(tmp_path, "w-1.0.tgz", package("1.0", postinstall="node setup.js")),
+        local(tmp_path, "w-1.1.tgz", SCRIPTED),
+    )
+    gone, memory = before(replace(old, path=None)), tmp_path / "memory"
+    assert codes_of(sample(new)) == {"install-script"}
+    assert codes_of(sample(new, baseline=gone)) == {"install-script", "baseline-missing"}
+    assert codes_of(sample(new, baseline=before(replace(old, name="w.zip")))) == {
+        "install-script",
+        "new-artifact",
+    }
+    assert codes_of(sample(new, baseline=before(old), memory=str(memory))) == set()
+    assert codes_of(sample(new, baseline=gone, memory=str(memory))) == set(), "it is remembered"
+    (memory / old.key).write_bytes(b"damaged")
+    assert codes_of(sample(new, baseline=gone, memory=str(memory))) == {"install-script", "baseline-missing"}
+
+
+def test_what_there_is_no_time_for_or_fails_is_an_alarm(tmp_path: Path) -> None:
+    new = local(tmp_path, "w.tgz", package("1.1"))
+    for found in (examine(sample(new), seconds=0), examine(sample(replace(new, path=str(tmp_path))))):
+        assert (found.findings[0].code, found.findings[0].mark) == ("not-compared", Mark.ALARM)
+
+
+@for_each_row(
+    "now, earlier, checks, codes, passed",
+    [
+        ([junit(3, "tls")], [], "", "tests-failed", ""),
+        ([junit(3), b"{"], [], "", "evidence-unreadable tests-unknown", ""),
+        ([junit(3), None], [], "", "evidence-unreadable tests-unknown", ""),
+        ([None], [], "", "evidence-unreadable", ""),
+        (
+            [],
+            [],
+            "tests vulnerabilities provenance scan",
+            "tests-missing vulnerabilities-missing provenance-missing",
+            "",
+        ),
+        ([], [junit(3)], "", "tests-missing", ""),
+        ([junit(3)], [junit(3)], "", "tests-old", "tests"),
+        ([junit(2)], [junit(3)], "", "tests-fewer", "tests"),
+        ([junit(2)], [None], "", "baseline-evidence", "tests"),
+        ([json.dumps(JOB).encode()], [json.dumps(JOB).encode()], "", "", ""),
+        ([OTHER_JOB], [json.dumps(JOB).encode()], "", "new-job", ""),
+        (['<testsuite><testcase name="\u00fc"/></testsuite>'.encode("utf-16")], [], "", "", "tests"),
+    ],
+)
+def test_evidence_that_fails_is_missing_or_cannot_be_read_is_a_warning(
+    tmp_path: Path, now: list[bytes | None], earlier: list[bytes | None], checks: str, codes: str, passed: str
+) -> None:
+    attached, last = (
+        tuple(
+            local(tmp_path, str(n), each) if each else LocalFile(name=str(n), sha256="")
+            for n, each in enumerate(some)
+        )
+        for some in (now, earlier)
+    )
+    found = examine(sample(evidence=attached, baseline=before(evidence=last), checks=names(checks)))
+    assert {each.code for each in found.findings if each.is_warning} == names(codes)
+    assert found.checks == names(passed)
+
+
+def test_a_job_of_another_repository_or_that_cannot_be_read_is_a_warning(tmp_path: Path) -> None:
+    job, other = local(tmp_path, "other.json", OTHER_JOB), local(tmp_path, "job.json", b"{}")
+    found = codes_of(sample(evidence=(job, other), source="github.com/acme/widget"))
+    assert found == {"new-job", "job-repository", "job-unreadable"}
+
+
+@pytest.mark.slow
+def test_a_report_that_takes_all_memory_passes_no_check(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("quorumseal_addons.inspect.evidence.judgement.MAX_MEMORY_BYTES", 16 << 20)
+    bomb = local(tmp_path, "bomb", b'{"a":[' + b'{"":0},' * 2_000_000 + b"0]}")
+    found = examine(sample(evidence=(local(tmp_path, "t.xml", junit(3)), bomb)))
+    assert any("too much" in str(each) for each in found.findings if each.code == "evidence-unreadable")
+    assert not found.checks
+
+
+@pytest.mark.slow
+@for_each_row(
+    "source, digest, other, code, mark, passes",
+    [
+        (SOURCE, DIGEST, b"text", "provenance", Mark.PROVED, True),
+        (SOURCE, DIGEST, b"{", "provenance", Mark.PROVED, False),
+        (SOURCE, "ab" * 32, b"text", "provenance-failed", Mark.ALARM, False),
+        ("github.com/acme/widget", DIGEST, b"text", "provenance-failed", Mark.ALARM, False),
+        (SOURCE, DIGEST, OTHER_JOB, "provenance-failed", Mark.ALARM, False),
+        (None, DIGEST, b"text", "provenance-unverified", Mark.UNKNOWN, False),
+    ],
+)
+def test_provenance_is_proved_only_for_these_bytes_the_policys_source_and_the_jobs_commit(
+    tmp_path: Path, source: str | None, digest: str, other: bytes, code: str, mark: Mark, passes: bool
+) -> None:
+    evidence = local(tmp_path, "build.json", GITHUB), local(tmp_path, "other", other)
+    found = examine(sample(LocalFile(name="w", sha256=digest[-64:]), evidence=evidence, source=source))
+    assert {each.code: each.mark for each in found.findings if "provenance" in each.code} == {code: mark}
+    assert ("provenance" in found.checks) == passes
+
+
+@pytest.mark.slow
+def test_the_real_process_reads_each_format_and_no_text_or_flood_silences_it(tmp_path: Path) -> None:
+    """Confined, it can load no module: so all that it needs must be there before."""
+    plain, hostile = tar(entry("p/a", "1")), "e\u0301\ud800\0\uffff\x1b[2J" + "\x01" * 300
+    files = {
+        "w.tar.xz": lzma.compress(plain),
+        "w.tar.bz2": bz2.compress(plain),
+        "w.tar.zst": zstd(plain),
+        "w.zip": zipped({"w/a.py": ""}).replace(b"w/a.py", b"w/\xfc.py"),
+        "w.deb": deb(("control.tar.gz", tgz(entry("./control", "Package: w"))), ("data.tar", plain)),
+        "w.tar": image(plain, User="app"),
+        "s.tar.gz": tgz(entry("s/pyproject.toml", "[build-system]\nrequires = ['evil']")),
+        **{f"{n}.tgz": package("1.1", install=f"{n} {hostile}") for n in range(5)},
+    }
+    report = local(
+        tmp_path, "t.xml", b'<testsuite timestamp="2020-01-01T00:00:00"><testcase name="a"/></testsuite>'
+    )
+    found = inspect(sample(*(local(tmp_path, *each) for each in files.items()), evidence=(report,)))
+    warnings = [each for each in found.findings if each.is_warning]
+    assert [each.code for each in warnings] == ["install-script", "new-package"]
+    assert warnings[0].says.endswith("(3 of 5 shown)")
+    assert found.checks == names("tests")
