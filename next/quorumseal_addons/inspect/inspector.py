@@ -12,19 +12,20 @@ from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.record.findings import Finding, arrange_findings
 from quorumseal.seams.inspectors import MAX_INSPECTION_SECONDS, Inspection, Sample
 from quorumseal_addons.inspect.contents.release import compare_release
-from quorumseal_addons.inspect.evidence.judgement import judge_evidence
+from quorumseal_addons.inspect.evidence.judgement import Judgement, judge_evidence
 from quorumseal_addons.inspect.findings import alarm, merge_findings
 
 
 def examine(sample: Sample, *, seconds: float = 0.75 * MAX_INSPECTION_SECONDS) -> Inspection:
     """Answer in time, whatever happens: silence would be calmer than an alarm."""
     began = time.monotonic()
-    judged = judge_evidence(sample, until=began + seconds / 2)
-    findings: list[Finding] = [*judged.findings]
+    judged, findings = Judgement(), list[Finding]()
     try:
+        judged = judge_evidence(sample, until=began + seconds / 2)
+        findings += judged.findings
         findings.extend(compare_release(sample, judged.packages_with_scripts, until=began + seconds))
     except Exception as error:  # an attacker may think of more than this program does
-        findings.append(alarm("not-compared", "Looking into the files failed", [type(error).__name__]))
+        findings.append(alarm("not-compared", "Looking into the release failed", [type(error).__name__]))
     return Inspection(
         findings=arrange_findings(merge_findings(findings)), checks=judged.passed, failed=judged.failed
     )

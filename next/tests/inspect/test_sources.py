@@ -36,4 +36,4 @@ def test_a_source_is_read_written_and_said_and_to_drop_it_weakens() -> None:
 )
 def test_a_source_that_nothing_would_match_is_a_mistake(line: str) -> None:
     with pytest.raises(Refusal, match="source"):
-        check_plan(read_plan(with_source(line)))
+        check_plan(read_plan(with_source(line)), is_founding=False)

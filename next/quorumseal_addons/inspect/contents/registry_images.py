@@ -23,7 +23,7 @@ from quorumseal.value import Value, replace
 from quorumseal_addons.images.errors import ImageError
 from quorumseal_addons.images.image import Image, Layer, Platform, inspect_image
 from quorumseal_addons.images.reference import Reference, read_reference
-from quorumseal_addons.images.registry import MAX_DESCRIPTION_SECONDS, Repository
+from quorumseal_addons.images.registry import Repository
 from quorumseal_addons.inspect.contents.inventory import Format, Inventory
 from quorumseal_addons.inspect.contents.memory import Memory
 from quorumseal_addons.inspect.contents.reader import compare_inventories, read_inventory
@@ -33,6 +33,7 @@ from quorumseal_addons.inspect.formats.tar_archive import BLOCK
 
 MAX_LAYERS_BYTES: Final = 256 << 20
 """Packed, for one platform: so much is fetched to look into it."""
+MAX_DESCRIPTION_SECONDS: Final = 7.0
 MAX_SECONDS: Final = 30
 """For all platforms: after it, no other one is begun."""
 
