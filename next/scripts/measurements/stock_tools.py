@@ -34,8 +34,9 @@ def _go(program: str, module: str, package: str) -> str:
 
 
 FETCH_REGISTRY: Final = _go("olareg", "github.com/olareg/olareg@v0.2.2", "./cmd/olareg")
+# Before 1.19 it reads no Sigstore bundle with a key.
 _KYVERNO: Final = (
-    "kyverno version",
+    "kyverno version | grep -Ev ' v?1[.]1?[0-8][.]' | grep Version",
     _go("kyverno", "github.com/kyverno/kyverno@v1.19.0", "./cmd/cli/kubectl-kyverno"),
 )
 _COSIGN: Final = "cosign version", _conda("cosign")
@@ -98,7 +99,8 @@ TOOLS: Final = (
          "skopeo --policy $OWN/policy.json copy --src-tls-verify=false docker://$IMAGE dir:copied",
          "skopeo --version", _conda("skopeo")),
     Tool("podman pull", KEY,
-         "podman --root $PWD/images --runroot $PWD/run --storage-driver vfs"
+         "PATH=$(dirname $(realpath $(command -v podman))):$PATH"  # it needs its helpers
+         " podman --root $PWD/images --runroot $PWD/run --storage-driver vfs"
          " pull --signature-policy $OWN/policy.json --tls-verify=false $IMAGE",
          "podman --version", _conda("podman")),
     Tool("openssl", KEY,

@@ -22,6 +22,7 @@ from quorumseal.proofs.signatures.sigstore import BUNDLE
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.value import Value
 from quorumseal_addons.images import attachments
+from quorumseal_addons.images.image import inspect_image
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.images.registry import Repository
 from quorumseal_addons.images.verification import BUNDLE_TYPE
@@ -64,7 +65,7 @@ def main() -> int:
     parser = ArgumentParser(prog="scripts/measure tools", description=__doc__)
     parser.add_argument("--deep", action="store_true", help="fetch or build the tools that are missing")
     parser.add_argument("--tools", type=Path, default=Path(".venv/tools"), help="where those are kept")
-    parser.add_argument("--only", default="", help="ask only the tools with this word in their names")
+    parser.add_argument("--only", default="", help="ask only the tools whose names match this pattern")
     arguments = parser.parse_args()
     kept = arguments.tools.absolute()
     (kept / "bin").mkdir(parents=True, exist_ok=True)
@@ -73,7 +74,9 @@ def main() -> int:
     if arguments.deep and not shutil.which("olareg"):
         _run(FETCH_REGISTRY)
     versions = {
-        each: _find_version(each, fetch=arguments.deep) for each in TOOLS if arguments.only in each.name
+        each: _find_version(each, fetch=arguments.deep)
+        for each in TOOLS
+        if re.search(arguments.only, each.name)
     }
     with TemporaryDirectory() as folder:
         answers = _judge([each for each in versions if versions[each] is not None], Path(folder))
@@ -158,7 +161,9 @@ def _make_offers(acme: Team, mallory: Team, host: str, folder: Path) -> list[Off
     right, _ = _release(acme, "1.0", _push(host, "1.0", folder / _RELEASED))
     short, request = _release(acme, "1.1", _push(host, "1.1", folder / "one approval missing"))
     for mark in ({f"dev.quorumseal.{outlet}": request} for outlet in ("approvals", "signatures")):
-        attachments.remove_signatures(short.repository, short.digest, mark)
+        platforms = inspect_image(short.repository, short.digest).platforms
+        for digest in (short.digest, *(each.digest for each in platforms)):
+            attachments.remove_signatures(short.repository, digest, mark)
         for kind in (BUNDLE, BUNDLE_TYPE):
             attachments.remove_attachments(short.repository, short.digest, kind, mark)
     approvals = short.folder / "widget@1.1.approvals"
