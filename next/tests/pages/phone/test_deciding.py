@@ -5,7 +5,7 @@ from datetime import timedelta
 from pathlib import Path
 
 import pytest
-from axe_playwright_python.sync_playwright import Axe
+from axe_playwright_python.sync_playwright import Axe  # type: ignore[import-untyped]
 from playwright.sync_api import Route
 
 from quorumseal.record.record import State
@@ -130,10 +130,11 @@ def test_every_screen_is_accessible_and_fits_a_small_phone(acme: Relayed, phone:
         for width, scheme in ((320, "dark"), (390, "light")):
             phone.page.set_viewport_size({"width": width, "height": 844})
             phone.page.emulate_media(color_scheme="dark" if scheme == "dark" else "light")
-            assert Axe().run(phone.page).response["violations"] == []
+            assert phone.page.evaluate("axe.run().then(found => found.violations)") == []
             assert phone.page.evaluate("document.documentElement.scrollWidth") == width
 
     phone.open(acme.look(acme.start(version="1" * 64), "alice bob", SCRIPT, FAILED, CHANGED, why="x" * 200))
+    phone.page.evaluate(Axe().axe_script)
     phone.page.locator("summary").click()
     check()
     phone.tap("Approve anyway…", "You were shown")

@@ -10,7 +10,7 @@ const STATES = {
   published: ['claim', 'Published', 'A witness has seen it. You can close this page.'],
   stopping: ['stop', 'It has its quorum', 'Verifiers refuse this version once they have the new status file.'],
   stopped: ['stop', 'It was approved, but does not count now', 'A colleague’s computer shows why.'],
-  ended: ['stop', 'The request has ended without a quorum', 'You can close this page.'],
+  ended: ['stop', 'The request has ended without effect', 'You can close this page.'],
 }
 
 const releaseOf = ({request}) => `${request.product} ${request.version}`
