@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """The real tools take an approved release by the manual's own lines, and refuse other bytes and keys."""
 
+import hashlib
+import json
 import os
 import re
 import shutil
@@ -9,9 +11,11 @@ from pathlib import Path
 
 import pytest
 
+from quorumseal.proofs.signatures.encodings import encode_base64
+from quorumseal.value import replace
 from quorumseal_addons.release_key.consumer_lines import COMPARE_FILES, consumer_lines
 from quorumseal_addons.release_key.signatures import public_files
-from tests.release_key.keeper import Keeper
+from tests.release_key.keeper import IMAGE, Keeper
 from tests.stage.documents import GOOD, MINUTE, subject
 from tests.stage.keys import secret
 from tests.stage.served import now
@@ -69,3 +73,33 @@ def test_a_stock_tool_accepts_an_approved_release_and_no_other_bytes_or_key(
     sums = tmp_path / "SHA256SUMS"
     sums.write_text(f"{subject(FILE, b'evil').digest.sha256.hex()}  {FILE}\n")
     assert not accepts(line, tmp_path)
+
+
+@SLOW
+@pytest.mark.skipif(not shutil.which("skopeo"), reason="stock tools, for want of skopeo")
+@pytest.mark.parametrize("label", ["release", "release/p256"])
+def test_skopeo_accepts_an_approved_image_under_its_own_name_and_key(tmp_path: Path, label: str) -> None:
+    """It judges by podman's own library.  The image lies in a folder, so no registry is needed."""
+    config, kind = hashlib.sha256(b"{}").hexdigest(), "application/vnd.oci.image.config.v1+json"
+    described = {"mediaType": kind, "digest": f"sha256:{config}", "size": 2}
+    manifest = json.dumps({"schemaVersion": 2, "config": described, "layers": []}).encode()
+    keeper = Keeper(tmp_path, label)
+    asked = keeper.office.release(artifacts=(replace(IMAGE, digest=subject(content=manifest).digest),))
+    [signed] = json.loads(keeper.files(asked)["images.json"])["images"][0]["signatures"]
+    stored = {
+        "mimeType": "application/vnd.dev.cosign.simplesigning.v1+json",
+        "payload": encode_base64(signed["payload"].encode()),
+        "annotations": {"dev.cosignproject.cosign/signature": signed["signature"]},
+    }
+    (tmp_path / "manifest.json").write_bytes(manifest)
+    (tmp_path / config).write_bytes(b"{}")
+    (tmp_path / "signature-1").write_text(f"\0sigstore-json\n{json.dumps(stored)}")
+
+    def copies(by: str, tag: str) -> bool:
+        pin(by, tmp_path)
+        identity = {"type": "exactReference", "dockerReference": f"registry.acme.example/widget:{tag}"}
+        demand = {"type": "sigstoreSigned", "keyPath": "acme.pem", "signedIdentity": identity}
+        (tmp_path / "policy.json").write_text(json.dumps({"default": [demand]}))
+        return accepts("skopeo --policy policy.json copy dir:. dir:copy", tmp_path)
+
+    assert [copies(label, "1.0"), copies(label, "2.0"), copies(f"x/{label}", "1.0")] == [True, False, False]
