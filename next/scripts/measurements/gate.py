@@ -2,7 +2,7 @@
 """Measure `quorumseal gate` as a process, between a real coordinator and the stand-in of GitHub.
 
 It prints what the gate answers in each case, how soon after the last approval, and its processor time.
-The aims are what the gate of format 0 took at the size of --deep.
+The aims are those of format 0: its usual best delay, and its processor time at the size of --deep.
 """
 
 import argparse
