@@ -6,6 +6,8 @@ from datetime import UTC, datetime, timedelta
 from enum import StrEnum
 from typing import Annotated
 
+import pytest
+
 from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.objects import (
@@ -18,6 +20,7 @@ from quorumseal.proofs.strict_json.objects import (
     Name,
     NotInJson,
     Utf8,
+    hex_format,
 )
 from quorumseal.refusal import FormatError
 from tests.proofs.refusals import refuses
@@ -141,3 +144,11 @@ def test_only_a_field_that_may_be_none_may_be_absent() -> None:
         kept = {key: value for key, value in WRITTEN.items() if key != name}
         with refuses(FormatError, f"{name} is missing"):
             Box.read(Fields(kept), label="L")
+
+
+def test_bytes_of_a_fixed_size_have_one_spelling() -> None:
+    spelling = hex_format(2)
+    assert spelling.write(spelling.read(Fields({"part": "00ff"}), "part")) == "00ff"
+    for text in ("00FF", "00f", "0 ff", "00ff00"):
+        with pytest.raises(FormatError):
+            spelling.read(Fields({"part": text}), "part")
