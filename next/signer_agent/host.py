@@ -8,7 +8,6 @@ from contextlib import closing, contextmanager
 from functools import partial
 from math import inf
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -20,10 +19,6 @@ from quorumseal.rules.state import LogState
 from quorumseal.seams.host import AgentHost
 from quorumseal.wire.parcels import Item
 from signer_agent.agent import Agent, add_agent_options, open_agent
-
-if TYPE_CHECKING:
-    from quorumseal.governance.changes import Wishes
-    from quorumseal.governance.plan import Plan
 
 add_host_options = add_agent_options
 
@@ -82,11 +77,6 @@ class HostingAgent:
 
     def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
         self._agent.send(envelope, attachments)
-
-    def propose(self, plan: "Plan", wishes: "Wishes", *, yes: bool, as_json: bool) -> None:
-        from signer_agent.organisation.edit_command import propose
-
-        propose(self._agent, plan, wishes, yes=yes, as_json=as_json)
 
     def report(self, add_on: str, about: str, trouble: ExplainedError | None) -> bool:
         before = self._troubles.get((add_on, about))

@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager, contextmanager
 from datetime import datetime
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import Final, Protocol
 
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.signatures.dsse import Envelope
@@ -20,10 +20,6 @@ from quorumseal.rules.cases import cases_of
 from quorumseal.rules.history import History
 from quorumseal.rules.state import LogState
 from quorumseal.wire.parcels import Item
-
-if TYPE_CHECKING:
-    from quorumseal.governance.changes import Wishes
-    from quorumseal.governance.plan import Plan
 
 ADD_ON_FAILED: Final = "add_on.failed"
 _AGENT_HOST: Final = "signer_agent.host"
@@ -70,9 +66,6 @@ class AgentHost(Host, Protocol):
 
     def call(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
         """Return the answer of an add-on's service in the coordinator; nothing if it has none in time."""
-
-    def propose(self, plan: "Plan", wishes: "Wishes", *, yes: bool, as_json: bool) -> None:
-        """Go on as ``policy edit`` does: check the next policy, show it, ask, and sign."""
 
     def entries(self, position: int) -> Iterator[bytes]:
         """Yield the entries from a position on, as of the last ``log``."""

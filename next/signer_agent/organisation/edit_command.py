@@ -86,7 +86,7 @@ def run(arguments: Namespace) -> int:
         file = edited or arguments.file
         try:
             plan = plan if file is None else read_policy_file(file)
-            propose(agent, plan, wishes, yes=arguments.yes, as_json=arguments.json)
+            _propose(agent, plan, wishes, yes=arguments.yes, as_json=arguments.json)
         except Refusal as unexplained:
             refusal = explain(unexplained, agent.home.option)
             if edited and refusal.code != "policy.unchanged":
@@ -115,7 +115,12 @@ def draft_checked(agent: Agent, plan: Plan, wishes: Wishes, memory: Memory) -> P
     return proposal
 
 
-def propose(agent: Agent, plan: Plan, wishes: Wishes, *, yes: bool, as_json: bool) -> None:
+def propose_for_add_on(arguments: Namespace, plan: Plan, wishes: Wishes) -> None:
+    with open_agent(arguments) as agent:
+        _propose(agent, plan, wishes, yes=arguments.yes, as_json=arguments.json)
+
+
+def _propose(agent: Agent, plan: Plan, wishes: Wishes, *, yes: bool, as_json: bool) -> None:
     memory = proposals.read_memory(agent)
     state, proposal = memory.state, draft_checked(agent, plan, wishes, memory)
     if not wishes.renew and not compare_policies(

@@ -19,6 +19,7 @@ from quorumseal.record.marks import Mark
 from quorumseal.refusal import FormatError, Refusal
 from quorumseal.rules.terms import MAX_HOLDERS, MIN_NEEDED_HOLDERS, KeyHolders, Making
 from quorumseal.seams.host import AgentHost, add_host_options, open_host
+from quorumseal.seams.proposals import propose
 from quorumseal.terminal.screen import Screen
 from quorumseal.value import replace
 from quorumseal_addons.release_key.shares.questions import ORDERING, KeyOrder, write_message
@@ -70,7 +71,7 @@ def create_in_shares(arguments: Namespace) -> None:
             making=Making(dealings=made.digest, confirmations=made.confirmations),
         )
         wishes = Wishes(holders=holders, is_unattended=arguments.yes)
-        host.propose(replace(plan, release_keys=listed), wishes, yes=arguments.yes, as_json=arguments.json)
+        propose(arguments, replace(plan, release_keys=listed), wishes)
 
 
 def check_wish(names: frozenset[str], needed: int, one_administrator: frozenset[str], policy: Policy) -> None:

@@ -22,6 +22,7 @@ from quorumseal.record.marks import Mark
 from quorumseal.rules.policies import all_policies
 from quorumseal.rules.terms import KeyHolders
 from quorumseal.seams.host import AgentHost, open_host
+from quorumseal.seams.proposals import propose
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.value import replace
@@ -49,7 +50,7 @@ def run(arguments: Namespace) -> int:
             raise ExplainedError("shares.none", reason, "See how to make one:", command=command)
         if arguments.holders or arguments.needed is not None or arguments.one_administrator:
             wishes = Wishes(holders=_changed(holders, arguments, state.policy), is_unattended=arguments.yes)
-            host.propose(plan_of(state.root, state.policy), wishes, yes=arguments.yes, as_json=arguments.json)
+            propose(arguments, plan_of(state.root, state.policy), wishes)
             return Exit.DONE
         screen = Screen(sys.stderr if arguments.json else sys.stdout)
         needed = _agree(host, holders, policies, screen, yes=arguments.yes)

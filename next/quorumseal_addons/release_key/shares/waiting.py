@@ -128,7 +128,7 @@ class WaitingRoom:
         with self._changed:
             for holder, call in taken.items():
                 if call.question.set_running_or_notify_cancel():
-                    self._asked[holder] = answer = Future()
+                    self._asked[holder] = answer = Future[HolderAnswer | None]()
                     asked[answer] = holder
                     call.question.set_result(written)
         answers = {}

@@ -3,6 +3,7 @@
 
 import os
 import threading
+import time
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import Future, wait
 from contextlib import ExitStack, closing, contextmanager
@@ -146,7 +147,9 @@ class Site:
                 )
 
     def work_until(self, holds: Callable[[], object]) -> None:
-        wait_until(lambda: self.keeper.work() or holds())  # type: ignore[func-returns-value]
+        while not holds():
+            self.keeper.work()
+            time.sleep(0.01)
 
     @contextmanager
     def log(self) -> Iterator[tuple[LogState, History]]:
