@@ -54,7 +54,8 @@ def main(*, deep: bool) -> None:
 
 def _release(team: Team, running: Iterable[Popen[str]], mishap: Callable[[], None]) -> tuple[float, float]:
     version, before = next(_VERSIONS), _processor_seconds(running)
-    team.release(version, approvers="bob carol")
+    is_large = (team.folder / "dan").exists()  # then alice, who asks, does not count
+    team.release(version, approvers="dan bob carol" if is_large else "bob carol")
     began = time.monotonic()
     mishap()
     while not any(team.folder.glob(f"published/**/widget@{version}.signatures/SHA256SUMS.sig")):
