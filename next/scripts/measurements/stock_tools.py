@@ -100,7 +100,7 @@ TOOLS: Final = (
          "skopeo --version", _conda("skopeo")),
     Tool("podman pull", KEY,
          "PATH=$(dirname $(realpath $(command -v podman))):$PATH"  # it needs its helpers
-         " podman --root $PWD/images --runroot $PWD/run --storage-driver vfs"
+         " podman --root $OWN/images --runroot $OWN/run --storage-driver vfs"
          " pull --signature-policy $OWN/policy.json --tls-verify=false $IMAGE",
          "podman --version", _conda("podman")),
     Tool("openssl", KEY,
