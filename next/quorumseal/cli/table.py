@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """All commands and add-ons.  Modules are named as strings, so that a command loads only itself."""
 
+from collections.abc import Callable, Mapping
 from typing import Final
 
-from quorumseal.value import Value
+from quorumseal.value import Value, field
 
 
 class Command(Value, kw_only=False):
@@ -15,17 +16,32 @@ class Command(Value, kw_only=False):
     """The field of its JSON that is false after a refusal."""
 
 
+class AddOn(Value):
+    """A folder of ``quorumseal_addons``.  Its modules are named from there; see ``quorumseal.seams``."""
+
+    commands: Mapping[str, Command] = field(default_factory=dict)
+    groups: Mapping[str, str] = field(default_factory=dict)
+    inspectors: tuple[str, ...] = ()
+    agent_services: tuple[str, ...] = ()
+    coordinator_services: tuple[str, ...] = ()
+    passkey_inviters: tuple[str, ...] = ()
+    image_readers: tuple[str, ...] = ()
+    image_verifiers: tuple[str, ...] = ()
+    """At most one of all add-ons, with ``judge_image(address, known, demands)``."""
+    timestamp_verifiers: tuple[str, ...] = ()
+    """At most one of all add-ons, with ``open_timestamp(verified, root_file)``."""
+    folders_beside: tuple[str, ...] = ()
+    """What it may publish beside a bundle, as ``PRODUCT@VERSION.FOLDER``."""
+
+
 _REQUESTS: Final = "signer_agent.requests"
 _DECISIONS: Final = "signer_agent.decisions"
 _RELEASES: Final = "signer_agent.releases"
 _ORGANISATION: Final = "signer_agent.organisation"
 _OPERATOR: Final = "coordinator.operator"
-_PHONE: Final = "quorumseal_addons.pages.phone"
-_RELEASE_KEY: Final = "quorumseal_addons.release_key"
-_AUDIT: Final = "quorumseal_addons.audit"
 
 # fmt: off
-COMMANDS: Final = {
+_CORE_COMMANDS: Final = {
     "verify": Command(
         "quorumseal.consumer.verify_command",
         "check that files are a release that a quorum approved",
@@ -54,7 +70,6 @@ COMMANDS: Final = {
     "submit": Command(f"{_RELEASES}.submit_command", "send what an air-gapped signer has signed"),
 
     "join": Command(f"{_ORGANISATION}.join_command", "join an organisation by its invitation"),
-    "gate": Command("quorumseal_addons.forges.gate_command", "hold pipelines' jobs until a quorum approves"),
     "agent run": Command("signer_agent.service.run_command", "keep reading and cosigning the log"),
     "policy show": Command(f"{_ORGANISATION}.show_command", "show the policy in words"),
     "policy check": Command(f"{_ORGANISATION}.check_command", "say what a policy.toml would change"),
@@ -75,63 +90,93 @@ COMMANDS: Final = {
         f"{_OPERATOR}.restore_command", "restore from a backup, or from an agent's copy"
     ),
     "coordinator rotate-key": Command(f"{_OPERATOR}.rotate_key_command", "propose a new key for the log"),
-    "approval-page": Command(f"{_PHONE}.page_command", "write the page on which phones approve"),
-
-    "release-key create": Command(f"{_RELEASE_KEY}.create_command", "set up a key for gpg and other tools"),
-    "release-key sign": Command(f"{_RELEASE_KEY}.sign_command", "sign a release that its quorum approved"),
-    "release-key hand-on": Command(
-        f"{_RELEASE_KEY}.shares.hand_on_command", "pass a key in shares on to other holders"
-    ),
-
-    "compare": Command(
-        "quorumseal_addons.inspect.compare_command", "show what is new in an artifact", "compared"
-    ),
-
-    "export policy": Command(
-        "quorumseal_addons.exports.policy_command", "let Kyverno, cosign or podman demand the same"
-    ),
-    "export approvals": Command(
-        "quorumseal_addons.exports.approvals_command", "write a bundle's approvals for cosign and openssl"
-    ),
-
-    "audit ask": Command(f"{_AUDIT}.ask_command", "answer an auditor's question"),
-    "audit check": Command(f"{_AUDIT}.check_command", "replay the log or a pack: was any rule bent?"),
-    "audit export": Command(f"{_AUDIT}.export_command", "write an audit pack, or stream new entries"),
 }
 # fmt: on
 
-GROUPS: Final = {
+_CORE_GROUPS: Final = {
     "trust": "keep a trust file up to date",
     "agent": "keep your agent running",
     "policy": "show and change who may approve what",
     "key": "replace or block a key",
     "coordinator": "run the server",
-    "release-key": "sign approved releases for other tools",
-    "export": "write files for other tools",
-    "audit": "inspect the log",
 }
-"""The first words of commands that have two."""
 
-# The other seams of add-ons; ``quorumseal.seams`` says what each module must have.
-INSPECTORS: Final[tuple[str, ...]] = ("quorumseal_addons.inspect.inspector",)
-AGENT_SERVICES: Final[tuple[str, ...]] = (
-    "quorumseal_addons.inspect.rebuilds.service",
-    f"{_RELEASE_KEY}.shares.service",
-    f"{_PHONE}.comparison",
-)
-COORDINATOR_SERVICES: Final[tuple[str, ...]] = (
-    f"{_RELEASE_KEY}.service",
-    "quorumseal_addons.notifications.service",
-    "quorumseal_addons.pages.service",
-    "quorumseal_addons.images.service",
-    "quorumseal_addons.timestamps.service",
-    "quorumseal_addons.exports.service",
-)
-PASSKEY_INVITERS: Final[tuple[str, ...]] = (f"{_PHONE}.invitation",)
-IMAGE_READERS: Final[tuple[str, ...]] = ("quorumseal_addons.images.description",)
-IMAGE_VERIFIERS: Final[tuple[str, ...]] = ("quorumseal_addons.images.verification",)
-"""At most one, with ``judge_image(address, known, demands)``."""
-TIMESTAMP_VERIFIERS: Final[tuple[str, ...]] = ("quorumseal_addons.timestamps.demand",)
-"""At most one, with ``open_timestamp(verified, root_file)``."""
-FOLDERS_BESIDE: Final = ("approvals", "signatures", "timestamps")
-"""What add-ons may publish beside a bundle, as ``PRODUCT@VERSION.FOLDER``."""
+# An add-on leaves with its folder and its entry here.  `scripts/without` shows that.
+ADD_ONS: Final[dict[str, AddOn]] = {
+    "release_key": AddOn(
+        commands={
+            "release-key create": Command("create_command", "set up a key for gpg and other tools"),
+            "release-key sign": Command("sign_command", "sign a release that its quorum approved"),
+            "release-key hand-on": Command(
+                "shares.hand_on_command", "pass a key in shares on to other holders"
+            ),
+        },
+        groups={"release-key": "sign approved releases for other tools"},
+        agent_services=("shares.service",),
+        coordinator_services=("service",),
+        folders_beside=("signatures",),
+    ),
+    "inspect": AddOn(
+        commands={"compare": Command("compare_command", "show what is new in an artifact", "compared")},
+        inspectors=("inspector",),
+        agent_services=("rebuilds.service",),
+    ),
+    "notifications": AddOn(coordinator_services=("service",)),
+    "pages": AddOn(
+        commands={"approval-page": Command("phone.page_command", "write the page on which phones approve")},
+        agent_services=("phone.comparison",),
+        coordinator_services=("service",),
+        passkey_inviters=("phone.invitation",),
+    ),
+    "forges": AddOn(
+        commands={"gate": Command("gate_command", "hold pipelines' jobs until a quorum approves")}
+    ),
+    "images": AddOn(
+        coordinator_services=("service",), image_readers=("description",), image_verifiers=("verification",)
+    ),
+    "timestamps": AddOn(
+        coordinator_services=("service",), timestamp_verifiers=("demand",), folders_beside=("timestamps",)
+    ),
+    "exports": AddOn(
+        commands={
+            "export policy": Command("policy_command", "let Kyverno, cosign or podman demand the same"),
+            "export approvals": Command(
+                "approvals_command", "write a bundle's approvals for cosign and openssl"
+            ),
+        },
+        groups={"export": "write files for other tools"},
+        coordinator_services=("service",),
+        folders_beside=("approvals",),
+    ),
+    "audit": AddOn(
+        commands={
+            "audit ask": Command("ask_command", "answer an auditor's question"),
+            "audit check": Command("check_command", "replay the log or a pack: was any rule bent?"),
+            "audit export": Command("export_command", "write an audit pack, or stream new entries"),
+        },
+        groups={"audit": "inspect the log"},
+    ),
+}
+
+
+def _modules(of: Callable[[AddOn], tuple[str, ...]]) -> tuple[str, ...]:
+    return tuple(
+        f"quorumseal_addons.{name}.{each}" for name, add_on in ADD_ONS.items() for each in of(add_on)
+    )
+
+
+COMMANDS: Final = _CORE_COMMANDS | {
+    words: Command(f"quorumseal_addons.{name}.{each.module}", each.help, each.claim)
+    for name, add_on in ADD_ONS.items()
+    for words, each in add_on.commands.items()
+}
+GROUPS: Final = _CORE_GROUPS | {word: says for each in ADD_ONS.values() for word, says in each.groups.items()}
+"""The first words of commands that have two."""
+INSPECTORS: Final = _modules(lambda each: each.inspectors)
+AGENT_SERVICES: Final = _modules(lambda each: each.agent_services)
+COORDINATOR_SERVICES: Final = _modules(lambda each: each.coordinator_services)
+PASSKEY_INVITERS: Final = _modules(lambda each: each.passkey_inviters)
+IMAGE_READERS: Final = _modules(lambda each: each.image_readers)
+IMAGE_VERIFIERS: Final = _modules(lambda each: each.image_verifiers)
+TIMESTAMP_VERIFIERS: Final = _modules(lambda each: each.timestamp_verifiers)
+FOLDERS_BESIDE: Final = tuple(sorted(name for each in ADD_ONS.values() for name in each.folders_beside))
