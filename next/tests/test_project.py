@@ -126,3 +126,12 @@ def test_the_wheel_holds_all_of_our_packages_and_nothing_else(tmp_path: Path) ->
         packed = {name for name in wheel.namelist() if not re.match(r"quorumseal-[^/]*\.dist-info/", name)}
     package = [path for path in files() if path.relative_to(ROOT).parts[0] in PACKAGES]
     assert packed == {path.relative_to(ROOT).as_posix() for path in package}
+
+
+def test_each_attack_of_the_threat_model_names_tests_that_exist() -> None:
+    rows = re.findall(r"(?m)^\|.*", (ROOT / "docs" / "threat-model.md").read_text().partition("\n## ")[2])
+    named = [re.findall(r"`(test_\w+)`", row) for row in rows if not row.startswith(("| attack |", "|---"))]
+    sources = "".join(path.read_text() for path in files_ending(".py") if path.name.startswith("test_"))
+    assert len(named) > 100
+    assert all(named)
+    assert {name for row in named for name in row} - set(re.findall(r"def (test_\w+)", sources)) == set()
