@@ -7,11 +7,11 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final
 
+from quorumseal.cli.http_client import read_http_address
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.cli.settings import reading_settings
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.values import check_name
-from quorumseal.seams.http_calls import read_http_address
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import Value
 from quorumseal_addons.forges.held_job import GuardedJob

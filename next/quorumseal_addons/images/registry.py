@@ -9,19 +9,18 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final
 from urllib.parse import quote, urlencode, urljoin
 
-from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.seams.http_calls import (
+from quorumseal.cli.http_client import (
     REDIRECTS,
     HttpAddress,
     HttpAnswer,
     HttpClient,
     NoAnswerError,
-    is_forbidden,
-    is_own_address,
     read_http_address,
     share_time,
 )
+from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.value import Value, replace
+from quorumseal_addons.images.addresses import is_forbidden, is_own_address
 from quorumseal_addons.images.errors import ImageError
 from quorumseal_addons.images.login import Login, find_login
 from quorumseal_addons.images.reference import Reference
@@ -150,9 +149,7 @@ class Repository:
         self._local = _LOCAL.fullmatch(self.host) is not None
         self._actions = "pull,push" if push else "pull"
         self._login = login
-        self._client = share_time(
-            HttpClient(seconds=seconds, check_address=self._check_address, use_proxy=True)
-        )
+        self._client = share_time(HttpClient(seconds=seconds, check_address=self._check_address))
         self._authorization = ""
 
     def __str__(self) -> str:
@@ -316,7 +313,7 @@ class Repository:
                 for piece in pieces if answer.status == _OK else ():
                     most_bytes -= len(piece)
                     if most_bytes < 0:
-                        raise NoAnswerError("more bytes than the image says")
+                        raise NoAnswerError("it sends more bytes than the image says")
                     write(piece)
             return answer
         except NoAnswerError as reason:
@@ -337,7 +334,7 @@ class Repository:
         own = self._address(self._base)
         return (address.secure, address.host, address.port) == (own.secure, own.host, own.port)
 
-    def _check_address(self, address: str, _port: int) -> None:
+    def _check_address(self, address: str) -> None:
         """Refuse this machine's own and link-local addresses, unless the registry is called ``localhost``."""
         if is_forbidden(address) and not (self._local and is_own_address(address)):
             raise NoAnswerError(f"its name means {address}, which is this machine or its own link")

@@ -14,7 +14,7 @@ from email.utils import format_datetime
 from enum import StrEnum
 from typing import Final
 
-from quorumseal.seams.http_calls import HttpClient, failure_text, tls_context
+from quorumseal.cli.http_client import HttpClient, NoAnswerError, failure_text, tls_context
 from quorumseal.value import Value, field
 from quorumseal_addons.notifications.notification import Message, NotTakenError
 
@@ -69,7 +69,9 @@ class Mail(Value):
             raise NotTakenError(f"the mail server refuses {name}'s mail with {error.smtp_code}") from None
         except smtplib.SMTPResponseException as error:
             raise NotTakenError(f"the mail server answers {error.smtp_code}", is_down=True) from None
-        except OSError as error:  # those of smtplib among them
+        except smtplib.SMTPException as error:  # its text may be the server's
+            raise NotTakenError(f"no mail is sent ({type(error).__name__})", is_down=True) from None
+        except (OSError, NoAnswerError) as error:
             raise NotTakenError(f"no mail is sent ({failure_text(error)})", is_down=True) from None
 
     def _send(self, connected: socket.socket, mail: EmailMessage, mailbox: str) -> None:

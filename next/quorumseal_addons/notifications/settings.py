@@ -9,9 +9,9 @@ from typing import Final
 from urllib.parse import quote
 
 from quorumseal.cli.files import read_bytes
+from quorumseal.cli.http_client import HttpAddress, HttpClient, read_http_address, tls_context
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.refusal import FormatError
-from quorumseal.seams.http_calls import HttpAddress, HttpClient, read_http_address, tls_context
 from quorumseal.value import Value
 from quorumseal_addons.notifications.mail import ADDRESS, Mail, MailSecurity
 from quorumseal_addons.notifications.notification import MAX_DELIVERY_SECONDS, Channel
@@ -61,7 +61,7 @@ def _read_channel(fields: Fields, folder: Path) -> Channel:
         tls = tls_context(folder / fields.text("authorities")) if "authorities" in fields else None
     except OSError:  # its text may quote the file
         raise fields.invalid_field("authorities", "a file with certificates") from None
-    client = HttpClient(seconds=MAX_DELIVERY_SECONDS, tls=tls, use_proxy=True)
+    client = HttpClient(seconds=MAX_DELIVERY_SECONDS, tls=tls)
     if kind is ChannelKind.MAIL:
         return _read_mail(fields, folder, client)
     only = frozenset(fields.texts("to")) if "to" in fields else None

@@ -9,9 +9,9 @@ from datetime import datetime
 from html import escape
 from typing import Final
 
+from quorumseal.cli.http_client import HttpAddress, HttpClient, NoAnswerError
 from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal.proofs.strict_json.values import cut_to_milliseconds, instant_text
-from quorumseal.seams.http_calls import HttpAddress, HttpClient, NoAnswerError
 from quorumseal.terminal.words import names_text
 from quorumseal.value import Value, field
 from quorumseal_addons.notifications.notification import Message, NotTakenError

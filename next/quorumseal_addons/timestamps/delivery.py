@@ -8,11 +8,11 @@ from typing import Final, Self
 
 from cryptography.x509 import Certificate
 
+from quorumseal.cli.http_client import HttpAddress, HttpClient, NoAnswerError, read_http_address
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.cases import Case
-from quorumseal.seams.http_calls import HttpAddress, HttpClient, NoAnswerError, read_http_address
 from quorumseal.seams.outlets import OutletHost
 from quorumseal.seams.releases import publish_beside
 from quorumseal.value import Value
@@ -48,7 +48,7 @@ class Authority(Value):
         return cls(address=address, root=load_root(str(folder / fields.text("root"))))
 
     def fetch_answer(self, message: bytes) -> bytes:
-        nonce, client = secrets.randbits(_NONCE_BITS), HttpClient(seconds=self.seconds, use_proxy=True)
+        nonce, client = secrets.randbits(_NONCE_BITS), HttpClient(seconds=self.seconds)
         try:
             question = write_question(message, nonce)
             answer = client.call("POST", self.address, _HEADERS, question, max_bytes=MAX_ANSWER_BYTES)

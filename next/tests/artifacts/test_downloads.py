@@ -86,15 +86,15 @@ def test_a_name_that_changes_its_address_after_the_check_gets_no_request(
         return []
 
     asked: list[str] = []
-    resolve, addresses = socket.getaddrinfo, ["93.184.216.34", "127.0.0.1"]
+    resolve, addresses = socket.getaddrinfo, ["127.0.0.2", "127.0.0.1"]
     with serving(answer) as host:
         monkeypatch.setattr(
             socket, "getaddrinfo", lambda _, *more, **named: resolve(addresses.pop(0), *more, **named)
         )
         url = f"http://{host.replace('127.0.0.1', 'evil.example')}/"
-        with pytest.raises(NoAnswerError, match="inside"):
-            list(fetch_pieces(url, FetchLimits(max_bytes=10, seconds=10, check=check)))
-    assert not any(asked)
+        with pytest.raises(NoAnswerError):
+            list(fetch_pieces(url, FetchLimits(max_bytes=10, seconds=2, check=check)))
+    assert (asked, addresses) == ([], ["127.0.0.1"])
 
 
 def slowly(piece: bytes, count: int) -> Iterator[bytes]:

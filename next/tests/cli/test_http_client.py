@@ -1,17 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
-"""No server makes a fetch take longer, or hold more, than was allowed."""
+"""No server makes a call take longer, or hold more, than was allowed."""
 
 import shutil
+import socket
 import ssl
 import subprocess
 import time
 from collections.abc import Iterable, Iterator
 from itertools import chain, repeat
 from pathlib import Path
+from threading import Event
 
 import pytest
 
-from quorumseal.cli.http_client import NoAnswerError, fetch
+from quorumseal.cli.http_client import HttpClient, NoAnswerError, fetch, read_http_address
 from tests.stage.table import for_each_row
 from tests.stage.web import page, serving
 
@@ -50,7 +52,7 @@ def test_a_redirect_is_followed_without_reading_its_body() -> None:
         ([OK, b"Transfer-Encoding: chunked\r\n\r\n-ffffffffffffffffffff\r\nabc"], "no usable answer"),
         (page(b"", 302, "Location: /"), "redirects too often"),
         (page(b"", 302, "Location: file:///etc/passwd"), "not http or https"),
-        (page(b"", 302, "Location: http://[:99999"), "no usable answer"),
+        (page(b"", 302, "Location: http://[:99999"), "not http or https"),
     ],
 )
 def test_a_bad_answer_is_none(pieces: Iterable[bytes], why: str) -> None:
@@ -80,6 +82,9 @@ def test_https_needs_a_certificate_that_this_machine_trusts(
             get(f"https://{host}/")
         monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "cert"))
         assert get(f"https://{host}/") == b"status"
+        monkeypatch.setenv("no_proxy", "localhost")
+        with pytest.raises(NoAnswerError, match="Hostname mismatch"):
+            get(f"https://{host.replace('127.0.0.1', 'localhost')}/")
 
 
 def test_https_goes_through_the_proxy_of_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -95,3 +100,83 @@ def test_https_goes_through_the_proxy_of_the_environment(monkeypatch: pytest.Mon
             get("https://downloads.acme.example/status.json")
     assert asked[0].startswith("CONNECT downloads.acme.example:443 ")
     assert "Proxy-Authorization: Basic bWU6cEBzcw==" in asked[0]
+
+
+def refuse_all(address: str) -> None:
+    raise NoAnswerError(f"not {address}")
+
+
+@for_each_row("host", ["127.0.0.1", "127.1", "0x7f000001", "localhost", "a.LOCALHOST."])
+def test_no_proxy_is_asked_for_a_forbidden_address(monkeypatch: pytest.MonkeyPatch, host: str) -> None:
+    monkeypatch.setenv("https_proxy", "http://127.0.0.1:1")
+    monkeypatch.setenv("no_proxy", "elsewhere.example")
+    with pytest.raises(NoAnswerError, match=r"not 127\.0\.0\.1"):
+        HttpClient(seconds=10, check_address=refuse_all).call("GET", read_http_address(f"https://{host}"), {})
+
+
+@for_each_row(
+    "pieces, why",
+    [([OK], "half an answer"), (chain([OK], repeat(b"x" * 999)), "half an answer"), (page(b"", 407), "407")],
+)
+def test_a_bad_proxy_gives_no_answer(
+    monkeypatch: pytest.MonkeyPatch, pieces: Iterable[bytes], why: str
+) -> None:
+    with serving(lambda _: pieces) as proxy:
+        monkeypatch.setenv("https_proxy", proxy)
+        with pytest.raises(NoAnswerError, match=why):
+            get("https://downloads.acme.example/")
+
+
+def test_a_silent_name_server_keeps_nobody_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
+    over = Event()
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: [] * over.wait())
+    with pytest.raises(NoAnswerError, match="no address is found"):
+        get("http://slow.example/", seconds=0.05)
+    over.set()
+
+
+def test_a_call_carries_its_secrets_through_no_redirect() -> None:
+    with serving(lambda _: page(b"", 307, "Location: /elsewhere")) as host:
+        answer = HttpClient(seconds=10).call("GET", read_http_address(f"http://{host}"), {"Token": "hunter2"})
+    assert (answer.status, answer.headers["location"]) == (307, "/elsewhere")
+
+
+@for_each_row(
+    "token, start, why",
+    [
+        ("hunter2", OK + b"\r\n" + bytes(11), "more than 10 bytes"),
+        ("hunter2", OK, "in time"),  # half a head is no success, even if no body is wanted
+        ("hunter2\r\nEvil: 1", b"", "^it gives no usable answer$"),
+    ],
+)
+def test_a_call_is_bounded_and_shows_no_secret(token: str, start: bytes, why: str) -> None:
+    client, max_bytes = (HttpClient(seconds=0.1), 0) if start == OK else (HttpClient(seconds=10), 10)
+    with serving(lambda _: dripping(start)) as host, pytest.raises(NoAnswerError, match=why):
+        client.call("GET", read_http_address(f"http://{host}"), {"Token": token}, max_bytes=max_bytes)
+
+
+@for_each_row(
+    "url, parts",
+    [
+        ("https://acme.example:443/secret?b=c", ("acme.example", 443, "/secret?b=c", "acme.example")),
+        ("http://localhost", ("localhost", 80, "/", "localhost")),
+        ("http://[::1]:8080/x", ("::1", 8080, "/x", "[::1]:8080")),
+    ],
+)
+def test_an_address_is_taken_apart(url: str, parts: tuple[str, int, str, str]) -> None:
+    address = read_http_address(url)
+    assert (address.host, address.port, address.target, address.authority) == parts
+    assert "secret" not in repr(address)
+
+
+@for_each_row(
+    "url",
+    [
+        *("", "acme.example", "//acme.example/x", "file:///etc/passwd", "https:///x", "https://[::1/"),
+        *("https://alice:hunter2@acme.example/", "https://bücher.example/"),
+        *(f"https://acme.example{end}" for end in (":0", ":99999", ":p", "/#", "/a b", "/\r\nX: 1", "\t/")),
+    ],
+)
+def test_an_address_that_is_not_plain_http_is_refused_without_being_shown(url: str) -> None:
+    with pytest.raises(ValueError, match=r"got another address$"):
+        read_http_address(url)

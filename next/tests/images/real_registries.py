@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from quorumseal.seams.http_calls import HttpClient, NoAnswerError, read_http_address
+from quorumseal.cli.http_client import HttpClient, NoAnswerError, read_http_address
 
 _PATIENCE = 30
 _SETTINGS = """

@@ -77,7 +77,7 @@ def test_the_digest_is_that_of_the_bytes_whatever_the_registry_says(registry: Sm
 
 def test_an_endless_answer_is_cut_off(registry: SmallRegistry) -> None:
     registry.lies[BLOB] = Reply(endless=True)
-    with refuses("image.unreachable", match=f"more than {MAX_MANIFEST_BYTES} bytes"):
+    with refuses("image.unreachable", match=f"more than {MAX_MANIFEST_BYTES:,} bytes"):
         registry.repository().fetch_blob(digest_of(DATA))
 
 

@@ -106,7 +106,7 @@ def test_a_layer_that_both_images_have_is_not_fetched(registry: SmallRegistry) -
         (Reply(endless=True), "more bytes than the image says"),
         (Reply(503), "answers with status 503"),
         (Reply(401), "does not let you read"),
-        (Reply(pause_seconds=2), "nothing in time"),
+        (Reply(pause_seconds=2), "not answer in time"),
     ],
 )
 def test_a_registry_that_withholds_a_layer_leaves_a_warning_and_hides_no_setting(

@@ -102,6 +102,11 @@ def test_without_starttls_nothing_is_sent_and_no_servers_words_are_repeated(tmp_
     assert reason == "the mail server refuses alice's mail with 452"
 
 
+def test_a_mail_server_that_is_down_is_said_to_be(tmp_path: Path) -> None:
+    channel = channel_of(tmp_path, f'{MAIL}server = "127.0.0.1:1"\nsecurity = "plain"')
+    assert failure_of(channel) == "no mail is sent (Connection refused)"
+
+
 def test_a_receiver_verifies_either_signature_and_reads_the_event(tmp_path: Path) -> None:
     with web_receiver() as receiver:
         channel = channel_of(tmp_path, f'{WEBHOOK}url = "{receiver.url}"', "\n".join(SECRETS[:2]))

@@ -14,12 +14,12 @@ import quorumseal
 import quorumseal_addons.timestamps
 from coordinator.publication.publisher import Publisher
 from coordinator.server.host import CoordinatorHost
+from quorumseal.cli.http_client import read_http_address
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.rules.cases import load_case
 from quorumseal.seams.host import start_services
-from quorumseal.seams.http_calls import read_http_address
 from quorumseal_addons.timestamps import der
 from quorumseal_addons.timestamps.delivery import Authority, make_files
 from quorumseal_addons.timestamps.tokens import write_question

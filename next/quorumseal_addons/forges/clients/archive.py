@@ -10,8 +10,8 @@ from pathlib import Path
 from shutil import rmtree
 from typing import Final
 
+from quorumseal.cli.http_client import HttpAddress, NoAnswerError
 from quorumseal.refusal import quoted
-from quorumseal.seams.http_calls import HttpAddress, NoAnswerError
 from quorumseal.value import replace
 from quorumseal_addons.forges.clients.forge_api import CLIENT
 from quorumseal_addons.forges.held_job import MAX_ARCHIVE_BYTES, HeldError, RejectedError

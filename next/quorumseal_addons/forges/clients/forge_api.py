@@ -8,14 +8,14 @@ from contextlib import suppress
 from datetime import datetime
 from typing import Final
 
+from quorumseal.cli.http_client import HttpAddress, HttpAnswer, HttpClient, NoAnswerError, read_http_address
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import quoted
-from quorumseal.seams.http_calls import HttpAddress, HttpAnswer, HttpClient, NoAnswerError, read_http_address
 from quorumseal_addons.forges.held_job import GuardedJob, HeldError, HeldJob, HeldJobs
 from quorumseal_addons.forges.pipeline_job import PipelineJob
 
-CLIENT: Final = HttpClient(seconds=30.0, use_proxy=True)
+CLIENT: Final = HttpClient(seconds=30.0)
 MAX_ANSWER_BYTES: Final = 16 << 20
 PAGE_JOBS: Final = 100
 MAX_LISTED_JOBS: Final = 1000

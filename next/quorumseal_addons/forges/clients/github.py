@@ -20,10 +20,10 @@ from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
+from quorumseal.cli.http_client import REDIRECTS, HttpAnswer
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.refusal import quoted
-from quorumseal.seams.http_calls import REDIRECTS, HttpAnswer
 from quorumseal_addons.forges.clients.archive import fetch_archive, make_empty_folder, unpack_archive
 from quorumseal_addons.forges.clients.forge_api import (
     ListedJobs,

@@ -13,9 +13,9 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
+from quorumseal.cli.http_client import REDIRECTS, HttpAnswer, read_http_address
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.refusal import quoted
-from quorumseal.seams.http_calls import REDIRECTS, HttpAnswer, read_http_address
 from quorumseal_addons.forges.clients.archive import fetch_archive, make_empty_folder, unpack_archive
 from quorumseal_addons.forges.clients.forge_api import (
     MAX_ANSWER_BYTES,

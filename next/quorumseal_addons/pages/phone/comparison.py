@@ -45,10 +45,10 @@ def compare_pages(host: Host) -> bool:
 
 
 def _check_page(page: str) -> None:
-    from quorumseal.seams.http_calls import HttpClient, NoAnswerError, read_http_address
+    from quorumseal.cli.http_client import HttpClient, NoAnswerError, read_http_address
     from quorumseal_addons.pages.phone.page_file import is_our_page
 
-    client, body = HttpClient(seconds=_MAX_SECONDS, use_proxy=True), bytearray()
+    client, body = HttpClient(seconds=_MAX_SECONDS), bytearray()
     try:
         with client.open("GET", read_http_address(f"{page}/"), {}) as (answer, pieces):
             for piece in pieces:
