@@ -70,7 +70,21 @@ def _explain(refusal: Refusal, words: list[str]) -> ExplainedError:
 
 
 def _run(name: str, words: list[str]) -> int:
-    command = _load(name)
+    try:
+        return _run_module(name, import_module(COMMANDS[name].module), words)
+    except ModuleNotFoundError as error:
+        package, _, inside = (error.name or "").partition(".")
+        if package == "quorumseal_addons":
+            reason = f"quorumseal {name} needs the add-on {inside.partition('.')[0]}, which is missing"
+            raise ExplainedError("usage.install", reason, "Install all of Quorumseal.") from None
+        if package not in _OPTIONAL_PACKAGES:
+            raise
+        extra = "coordinator" if COMMANDS[name].module.startswith("coordinator.") else "agent"
+        reason = f"quorumseal {name} needs more than is installed"
+        raise ExplainedError("usage.install", reason, f"Install it again, as quorumseal[{extra}].") from None
+
+
+def _run_module(name: str, command: ModuleType, words: list[str]) -> int:
     parser = _Parser(f"quorumseal {name}", command.ABOUT)
     command.add_arguments(parser)
     parser.add_argument("--json", action="store_true", help="write the answer as JSON")
@@ -81,17 +95,6 @@ def _run(name: str, words: list[str]) -> int:
         return Exit.DONE
     code: int = command.run(parser.parse(words))
     return code
-
-
-def _load(name: str) -> ModuleType:
-    try:
-        return import_module(COMMANDS[name].module)
-    except ModuleNotFoundError as error:
-        if (error.name or "").partition(".")[0] not in _OPTIONAL_PACKAGES:
-            raise
-        extra = "coordinator" if COMMANDS[name].module.startswith("coordinator.") else "agent"
-        reason = f"quorumseal {name} needs more than is installed"
-        raise ExplainedError("usage.install", reason, f"Install it again, as quorumseal[{extra}].") from None
 
 
 def _answer_without_command(words: list[str]) -> int:

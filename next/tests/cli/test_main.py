@@ -11,7 +11,8 @@ from typing import IO
 
 import pytest
 
-from quorumseal.cli.table import COMMANDS
+from quorumseal.cli.main import main
+from quorumseal.cli.table import COMMANDS, Command
 from tests.stage.downloads import Downloads, run
 from tests.stage.table import for_each_row
 
@@ -75,6 +76,14 @@ def test_a_reader_who_leaves_ends_it_quietly_and_never_with_success(tmp_path: Pa
     os.close(reader)
     with os.fdopen(writer, "wb") as out, start(Downloads(tmp_path), out) as process:
         assert (process.communicate()[1], process.returncode) == (b"", 2)
+
+
+def test_a_command_names_the_add_on_that_it_lacks(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setitem(COMMANDS, "sketch", Command("quorumseal_addons.drawings.sketch_command", "draw"))
+    assert main(["sketch"]) == 2
+    assert "needs the add-on drawings" in capsys.readouterr().err
 
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a full disk, for want of /dev/full")
