@@ -22,6 +22,8 @@ class AddOn(Value):
     commands: Mapping[str, Command] = field(default_factory=dict)
     groups: Mapping[str, str] = field(default_factory=dict)
     inspectors: tuple[str, ...] = ()
+    checks: tuple[str, ...] = ()
+    """Those that its inspectors decide.  If one gives no answer, they have failed."""
     agent_services: tuple[str, ...] = ()
     coordinator_services: tuple[str, ...] = ()
     passkey_inviters: tuple[str, ...] = ()
@@ -119,6 +121,7 @@ ADD_ONS: Final[dict[str, AddOn]] = {
     "inspect": AddOn(
         commands={"compare": Command("compare_command", "show what is new in an artifact", "compared")},
         inspectors=("inspector",),
+        checks=("tests", "vulnerabilities", "provenance"),
         agent_services=("rebuilds.service",),
     ),
     "notifications": AddOn(coordinator_services=("service",)),
@@ -173,6 +176,7 @@ COMMANDS: Final = _CORE_COMMANDS | {
 GROUPS: Final = _CORE_GROUPS | {word: says for each in ADD_ONS.values() for word, says in each.groups.items()}
 """The first words of commands that have two."""
 INSPECTORS: Final = _modules(lambda each: each.inspectors)
+INSPECTED_CHECKS: Final = frozenset(check for each in ADD_ONS.values() for check in each.checks)
 AGENT_SERVICES: Final = _modules(lambda each: each.agent_services)
 COORDINATOR_SERVICES: Final = _modules(lambda each: each.coordinator_services)
 PASSKEY_INVITERS: Final = _modules(lambda each: each.passkey_inviters)

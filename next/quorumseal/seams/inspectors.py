@@ -10,7 +10,7 @@ from datetime import datetime
 from tempfile import TemporaryFile
 from typing import Final
 
-from quorumseal.cli.table import INSPECTORS
+from quorumseal.cli.table import INSPECTED_CHECKS, INSPECTORS
 from quorumseal.proofs.strict_json.document import read_json
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.objects import JsonObject, Name
@@ -20,6 +20,7 @@ from quorumseal.refusal import Refusal
 
 MAX_INSPECTION_SECONDS: Final = 120.0
 MAX_INSPECTION_BYTES: Final = MAX_FINDINGS_BYTES
+INSPECTOR_FAILED: Final = "inspector-failed"
 
 
 class LocalFile(JsonObject):
@@ -75,6 +76,13 @@ class Inspection(JsonObject):
     failed: frozenset[Name] = frozenset()
     """Those that it decides, and that did not pass.  No signer can just state them."""
 
+    @classmethod
+    def unanswered(cls, says: str) -> "Inspection":
+        """Whoever can crash or stall an inspector must gain nothing: this is the worst that it could say."""
+        return cls(
+            findings=(Finding(code=INSPECTOR_FAILED, mark=Mark.ALARM, says=says),), failed=INSPECTED_CHECKS
+        )
+
 
 def inspect(
     sample: Sample, modules: Sequence[str] = INSPECTORS, *, max_seconds: float = MAX_INSPECTION_SECONDS
@@ -104,5 +112,5 @@ def _ask(module: str, sample: Sample, max_seconds: float) -> Inspection:
             written = answer.read(MAX_INSPECTION_BYTES + 1)
         return Inspection.read(Fields(read_json(written, max_bytes=MAX_INSPECTION_BYTES)))
     except (OSError, subprocess.SubprocessError, Refusal):
-        says = f"{module} gave no answer, so what it looks for was not looked into"
-        return Inspection(findings=(Finding(code="inspector-failed", mark=Mark.UNKNOWN, says=says),))
+        says = f"Files and evidence were not looked into: {module} gave no answer"
+        return Inspection.unanswered(f"{says}. Try again, or install Quorumseal again")

@@ -29,7 +29,7 @@ _CODES: Final = {
     "nothing proves who built it": "provenance-failed provenance-missing provenance-unverified",
     "another job will publish it": "new-job job-repository",
     "evidence is missing or unreadable": "evidence-missing evidence-unreadable",
-    "files were not looked into": "not-inspected inspector-failed not-compared image-unread",
+    "files were not looked into": "inspector-failed not-compared image-unread",
     "files could not be read": "unreadable baseline-unreadable unread-files",
     "the release before was not at hand": "baseline-missing baseline-evidence",
     "files hide from their readers": "writes-outside hidden-names duplicate-names",

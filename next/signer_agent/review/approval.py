@@ -18,6 +18,7 @@ from quorumseal.rules.file_names import check_artifact_names
 from quorumseal.rules.notes import DecisionNotes, RequestNotes, check_notes
 from quorumseal.rules.state import case_of
 from quorumseal.rules.versions import check_quota, check_version
+from quorumseal.seams.inspectors import INSPECTOR_FAILED
 from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value, replace
 from signer_agent.agent import Agent
@@ -126,6 +127,9 @@ def state_checks(desk: Desk, draft: Approval, review: Review, consent: Consent) 
     if failed := sorted((draft.checks | consent.checks) & review.inspection.failed):
         reason = f"Nothing was signed: the evidence does not pass the check {names_text(failed)}"
         next_step = "Ask for a request with better evidence; or with --waive, if the policy allows that."
+        if any(each.code == INSPECTOR_FAILED for each in review.inspection.findings):
+            reason = f"Nothing was signed: no inspector has made the check {names_text(failed)}"
+            next_step = "Try again. If that lasts, ask for another request."
         raise ExplainedError("review.checks", reason, next_step)
     if missing := sorted(draft.checks - consent.checks - review.inspection.checks):
         reason = f"Nothing was signed: your role must check {names_text(missing)}"

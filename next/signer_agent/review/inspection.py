@@ -13,8 +13,6 @@ from quorumseal.cli.files import open_plain_file
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.statements import Request
-from quorumseal.record.findings import Finding
-from quorumseal.record.marks import Mark
 from quorumseal.rules.notes import request_notes
 from quorumseal.seams.inspectors import Baseline, Inspection, LocalFile, Sample, inspect
 from quorumseal.terminal.screen import progress_meter
@@ -53,7 +51,7 @@ def inspect_release(
         )
     except (OSError, ExplainedError):
         says = "The files changed, or there is no room for a copy: nothing was looked into"
-        return Inspection(findings=(Finding(code="not-inspected", mark=Mark.WARNING, says=says),))
+        return Inspection.unanswered(says)
     found = inspect(sample, modules)
     # A check of some of the files is no check of the release.
     seen = {each.artifact for each in matching}.union(

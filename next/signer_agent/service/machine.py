@@ -12,6 +12,7 @@ from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
 from quorumseal.rules.cases import Case, cases_of
 from quorumseal.rules.turns import whose_turn
+from quorumseal.seams.inspectors import INSPECTOR_FAILED
 from quorumseal.terminal.foreign_text import as_word, visible
 from quorumseal.terminal.screen import Screen, no_progress
 from signer_agent.agent import Agent
@@ -92,7 +93,8 @@ def _approve(agent: Agent, case: Case) -> None:
     with private_folder() as folder:
         review = review_request(agent, request, files, read_evidence(agent, case), folder)
     # What is inside is for people to judge, and nobody tells a machine "despite".  It signs what it found.
-    if warnings := [each for each in review.warnings if each not in review.inspection.findings]:
+    inside = [each for each in review.inspection.findings if each.code != INSPECTOR_FAILED]
+    if warnings := [each for each in review.warnings if each not in inside]:
         raise ExplainedError("review.warnings", visible(warnings[0].says), "")
     if unmade := sorted(draft.checks - review.inspection.checks):
         raise ExplainedError("review.checks", f"No program here makes the check {unmade[0]}", "")

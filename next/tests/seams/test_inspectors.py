@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An inspector adds findings and checks; one that fails adds a question mark, and no check."""
+"""An inspector adds findings and checks; one that fails adds an alarm, and no check."""
 
 from pathlib import Path
 
@@ -35,7 +35,7 @@ def modules(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_an_inspector_reads_the_sample_and_one_that_is_missing_takes_nothing_from_it() -> None:
     found = inspect(SAMPLE, ["missing", "honest"])
     assert [(each.mark, each.quotes) for each in found.findings] == [
-        (Mark.UNKNOWN, ()),
+        (Mark.ALARM, ()),
         (Mark.ALARM, ("widget.tgz",)),
     ]
     assert found.checks == {"scan"}

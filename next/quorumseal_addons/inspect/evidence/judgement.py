@@ -7,6 +7,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from quorumseal.cli.table import ADD_ONS
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
 from quorumseal.seams.inspectors import LocalFile, Sample
@@ -15,7 +16,7 @@ from quorumseal_addons.inspect.confinement import run_confined
 from quorumseal_addons.inspect.findings import read_answer, warning, write_answer
 
 PROVENANCE: Final = "provenance"
-CHECKS: Final = frozenset({"tests", "vulnerabilities", PROVENANCE})
+CHECKS: Final = frozenset(ADD_ONS["inspect"].checks)
 """Evidence decides these; signers state all others.  Each is also the code of the finding that it passed."""
 MAX_MEMORY_BYTES: Final = 512 << 20
 _MAX_CPU_SECONDS: Final = 10

@@ -188,6 +188,19 @@ def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
     assert not Path(seen["quotes"][0]).parent.exists()
 
 
+@pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "tests"), QUORUM[1]), ASKERS),))
+def test_who_silences_an_inspector_gets_an_alarm_and_none_of_its_checks(
+    people: People, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("missing",))
+    people.office.ask()
+    despite = "--despite inspector-failed --why Read."
+    refused = people.refused("alice", f"{APPROVE} --yes --check tests {despite}")
+    assert (refused.code, "no inspector has made the check tests" in refused.text) == ("review.checks", True)
+    assert people.refused("carol", f"{APPROVE} --yes").code == "review.warnings"
+    people.run("carol", f"{APPROVE} --yes {despite}")
+
+
 def test_a_download_needs_consent_and_only_the_settings_lead_inside_the_network(people: People) -> None:
     asked: list[str] = []
 

@@ -94,3 +94,8 @@ def test_it_states_no_check_that_it_has_not_made(tmp_path: Path) -> None:
 
 def test_a_persons_agent_never_approves_by_itself(tmp_path: Path) -> None:
     assert not approves(tmp_path, release, is_machine=False)
+
+
+def test_an_inspector_that_gives_no_answer_stops_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("missing",))
+    assert not approves(tmp_path, release)
