@@ -41,6 +41,8 @@ class Question(Value):
     version: str | None = None
     renamed: bool = False
     allow_break_glass: bool = False
+    needs_files: bool = True
+    """False lets ``files`` be empty.  Then no bytes are judged: the caller does A and V6 for its own."""
 
 
 class VerifiedRelease(Value):
@@ -72,7 +74,8 @@ def verify(
     commit = read_commit(policy, bundle.entries)
     ceremony, request = commit.ceremony, commit.ceremony.request
     _check_is_asked_for(request, question)
-    artifacts = match_files(request, question.files, renamed=question.renamed)
+    is_about_files = question.needs_files or bool(question.files)
+    artifacts = match_files(request, question.files, renamed=question.renamed) if is_about_files else ()
     require(commit.entry.at - MAX_CLOCK_SKEW <= at, "clock.behind", dated=commit.entry.at)
 
     # V3.  The status lists it, or is too old to.  So old keys cannot add to the past.
@@ -91,7 +94,7 @@ def verify(
 
     # V6.  Neither its version nor these bytes are revoked or held.
     if status is not None:
-        _check_not_revoked(request, {file.sha256 for file in question.files}, status, at)
+        check_not_revoked(request, {file.sha256 for file in question.files}, status, at)
 
     # V7.  What few people released lasts for a while, and only while they would still be enough.
     if ceremony.until is not None:
@@ -146,7 +149,7 @@ def _find_void_keys(commit: Commit, status: VerifiedStatus, newest: Policy) -> f
     return frozenset(key.id for key in newest.revoked_keys if key.good_until not in within)
 
 
-def _check_not_revoked(request: Request, hashes: Set[bytes], status: VerifiedStatus, at: datetime) -> None:
+def check_not_revoked(request: Request, hashes: Set[bytes], status: VerifiedStatus, at: datetime) -> None:
     unlifted = (each.revocation for each in status.revocations if each.commit not in request.lifts)
     applying = [
         each

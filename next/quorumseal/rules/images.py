@@ -2,15 +2,10 @@
 """Which artifacts of a request are images, and which are files."""
 
 from collections.abc import Iterable
-from datetime import datetime
 from typing import Final
 
 from quorumseal.kernel.documents import Subject
-from quorumseal.kernel.files import File
-from quorumseal.kernel.status import VerifiedStatus
-from quorumseal.kernel.trust import Trust
-from quorumseal.kernel.verifier import Question, VerifiedRelease, verify
-from quorumseal.value import Value, replace
+from quorumseal.value import Value
 
 IMAGE_SCHEME: Final = "oci://"
 
@@ -58,19 +53,3 @@ def images_in(artifacts: Iterable[Subject]) -> tuple[RequestedImage, ...]:
 
 def files_in(artifacts: Iterable[Subject]) -> tuple[Subject, ...]:
     return tuple(artifact for artifact in artifacts if not artifact.uri)
-
-
-class _NoFiles(tuple[File, ...]):
-    """The kernel refuses a question without files, lest an empty folder pass.  Here none are meant."""
-
-    __slots__ = ()
-
-    def __bool__(self) -> bool:
-        return True
-
-
-def verify_without_files(
-    data: bytes, trust: Trust, question: Question, *, status: VerifiedStatus | None, at: datetime
-) -> VerifiedRelease:
-    """Judge a release by all of V that is not about files.  The caller must match its images."""
-    return verify(data, trust, replace(question, files=_NoFiles()), status=status, at=at)

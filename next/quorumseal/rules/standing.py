@@ -5,9 +5,13 @@ from collections.abc import Iterable
 from datetime import datetime
 from enum import StrEnum
 
+from quorumseal.kernel.commit import Commit
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.statements import Request
+from quorumseal.kernel.status import VerifiedStatus
 from quorumseal.kernel.tally import count
+from quorumseal.kernel.trust import Trust
+from quorumseal.kernel.verifier import Question, check_not_revoked, verify
 from quorumseal.rules.cases import Case
 from quorumseal.rules.history import History
 from quorumseal.rules.outcomes import is_listed, lies_within
@@ -91,3 +95,20 @@ def applying_to(request: Request, revocations: Iterable[Outcome], *, at: datetim
         and about.product == request.product
         and (about.version == request.version or about.artifacts & hashes)
     )
+
+
+def open_whole_release(
+    bundle: bytes,
+    trust: Trust,
+    *,
+    status: VerifiedStatus | None,
+    at: datetime,
+    allow_break_glass: bool = False,
+) -> Commit:
+    """V, for whoever vouches for all artifacts of a release without having them."""
+    question = Question(files=(), needs_files=False, allow_break_glass=allow_break_glass)
+    commit = verify(bundle, trust, question, status=status, at=at).commit
+    if status is not None:
+        request = commit.ceremony.request
+        check_not_revoked(request, {each.digest.sha256 for each in request.artifacts}, status, at)
+    return commit

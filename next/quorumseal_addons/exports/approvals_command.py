@@ -16,18 +16,18 @@ from quorumseal.consumer.verified_screen import revocations_line
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file
 from quorumseal.kernel.statements import Approval, Request
-from quorumseal.kernel.verifier import Bundle, Question
+from quorumseal.kernel.verifier import Bundle
 from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE
 from quorumseal.proofs.signatures.keys import Scheme
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import require
-from quorumseal.rules.images import images_in, verify_without_files
+from quorumseal.rules.images import images_in
+from quorumseal.rules.standing import open_whole_release
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.words import names_text
 from quorumseal_addons.exports.approval_files import bare_files, files_for_cosign
 from quorumseal_addons.images.approvals import SignedApproval, approvals_of
-from quorumseal_addons.images.verification import check_not_revoked
 
 ABOUT: Final = """\
 Verify a bundle, and write each approval as files that cosign, openssl or
@@ -74,12 +74,9 @@ def _open(
     with explaining(
         organisation=known.trust.organisation, document=path, kind="a bundle", now=at, wanted="a release"
     ):
-        data, question = read_bytes(path, MAX_DOCUMENT_BYTES), Question(files=(), allow_break_glass=True)
-        ceremony = verify_without_files(
-            data, known.trust, question, status=known.status, at=at
-        ).commit.ceremony
-        if known.status is not None:
-            check_not_revoked(ceremony.request, known.status, at)
+        data = read_bytes(path, MAX_DOCUMENT_BYTES)
+        commit = open_whole_release(data, known.trust, status=known.status, at=at, allow_break_glass=True)
+        ceremony = commit.ceremony
         require(allow_drill or (ceremony.policy.notes or {}).get("drill") is not True, "release.drill")
     if ceremony.until is not None:
         reason = "The approvals of a break-glass name no files, because it ends"

@@ -3,7 +3,6 @@
 
 import re
 from collections.abc import Iterable
-from datetime import datetime
 from typing import Final
 
 from quorumseal.cli.files import read_bytes
@@ -15,11 +14,9 @@ from quorumseal.consumer.verification import Demands, Verified, wanted_text
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject
 from quorumseal.kernel.files import File
 from quorumseal.kernel.statements import Request
-from quorumseal.kernel.status import VerifiedStatus
-from quorumseal.kernel.verifier import Question
+from quorumseal.kernel.verifier import Question, check_not_revoked, verify
 from quorumseal.refusal import Refusal, require
-from quorumseal.rules.images import RequestedImage, digest_text, images_in, verify_without_files
-from quorumseal.rules.standing import applying_to
+from quorumseal.rules.images import RequestedImage, digest_text, images_in
 from quorumseal.value import replace
 from quorumseal_addons.images.attachments import fetch_attachments
 from quorumseal_addons.images.errors import ImageError
@@ -59,6 +56,7 @@ def _judge_by(data: bytes, address: str, digest: str, known: Knowledge, demands:
     at, source = demands.at, demands.bundle or _IN_REGISTRY
     question = Question(
         files=(),
+        needs_files=False,
         product=demands.product,
         version=demands.version,
         allow_break_glass=demands.allow_break_glass,
@@ -71,11 +69,11 @@ def _judge_by(data: bytes, address: str, digest: str, known: Knowledge, demands:
         wanted=wanted_text(question),
         path="it",
     ):
-        release = verify_without_files(data, known.trust, question, status=known.status, at=at)
+        release = verify(data, known.trust, question, status=known.status, at=at)
         request = release.commit.ceremony.request
         image, artifact = _match(request, read_reference(address), digest, renamed=demands.renamed)
         if known.status is not None:
-            check_not_revoked(replace(request, artifacts=image.subjects), known.status, at)
+            check_not_revoked(request, {each.digest.sha256 for each in image.subjects}, known.status, at)
         if demands.bundle is not None and not demands.renamed:
             check_bundle_name(demands.bundle, request)
         verified = Verified(
@@ -118,13 +116,3 @@ def _is_honest(tag: str, approved_tag: str, version: str) -> bool:
         return True
     said, right = (re.sub("^[^0-9]*", "", text) for text in (tag, version))
     return f"{right}.".startswith(f"{said}.")
-
-
-def check_not_revoked(request: Request, status: VerifiedStatus, at: datetime) -> None:
-    """V6, for the bytes of all its artifacts, under whichever version they were stopped."""
-    stops = [each.revocation for each in applying_to(request, status.revocations, at=at) if each.revocation]
-    for each in sorted(stops, key=lambda each: (each.until is not None, each.version)):
-        release = f"{each.product} {each.version}"
-        if each.until is None:
-            raise Refusal("release.revoked", release=release)
-        raise Refusal("release.held", release=release, until=each.until)

@@ -9,17 +9,14 @@ from pathlib import Path
 from typing import Final
 
 from quorumseal.cli.files import open_plain_file, read_bytes, replace_file
-from quorumseal.kernel.commit import Commit
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, read_payload, write_file
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.policy import Root
 from quorumseal.kernel.status import StatusFile, VerifiedStatus, open_status
 from quorumseal.kernel.trust import Trust
-from quorumseal.kernel.verifier import Question as Claim
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.refusal import require
-from quorumseal.rules.images import verify_without_files
-from quorumseal.rules.standing import applying_to
+from quorumseal.rules.standing import open_whole_release
 from quorumseal.value import replace
 from quorumseal_addons.release_key.permission import MAX_STATUS_AGE, check_may_sign
 from quorumseal_addons.release_key.questions import Answer, Question
@@ -55,7 +52,8 @@ def answer(question: Question, folder: Path, key: PrivateKey, *, at: datetime) -
         strict = replace(
             trust, status_required=True, max_signed_age=MAX_STATUS_AGE, max_witnessed_age=MAX_STATUS_AGE
         )
-        commit = _verify_whole(question.bundle, strict, status, at)
+        commit = open_whole_release(question.bundle, strict, status=status, at=at)
+        require(commit.entry.digest in status.commits, "release.unlisted")
         check_may_sign(key.public, commit.ceremony, status.policy)
         root = read_payload(read_file(question.status, StatusFile).signed.roots[-1].payload, Root)
         messages = messages_of(root.organisation, commit.ceremony.request, key.public)
@@ -75,16 +73,6 @@ def _learn(status_file: bytes, folder: Path) -> tuple[Trust, VerifiedStatus]:
     if memory != known:
         replace_file(str(folder / MEMORY_NAME), write_file(memory))
     return memory.trust, replace(status, revocations=revocations)
-
-
-def _verify_whole(bundle: bytes, trust: Trust, status: VerifiedStatus, at: datetime) -> Commit:
-    """The artifacts are not here, and all are signed: so a revocation of any of their bytes counts (V6)."""
-    commit = verify_without_files(bundle, trust, Claim(files=()), status=status, at=at).commit
-    stops = [each.revocation for each in applying_to(commit.ceremony.request, status.revocations, at=at)]
-    require(all(each and each.until for each in stops), "release.revoked")
-    require(not stops, "release.held")
-    require(commit.entry.digest in status.commits, "release.unlisted")
-    return commit
 
 
 @contextmanager

@@ -15,7 +15,6 @@ from quorumseal.refusal import Refusal, require
 from quorumseal.rules import labels
 from quorumseal.rules.cases import Case
 from quorumseal.rules.history import History
-from quorumseal.rules.images import verify_without_files
 from quorumseal.rules.state import LogState, revocations_of
 from quorumseal.value import replace
 from quorumseal.wire.link import Published
@@ -95,7 +94,12 @@ def _check_bundle(agent: Agent, bundle: bytes, case: Case, status: VerifiedStatu
     files = tuple(
         File(path=each.name, sha256=each.digest.sha256) for each in request.artifacts if not each.uri
     )
-    question = Question(files=files, product=request.product, version=request.version, allow_break_glass=True)
-    judge = verify if files else verify_without_files
-    release = judge(bundle, replace(agent.trust, status_url=None), question, status=status, at=now())
+    question = Question(
+        files=files,
+        needs_files=False,
+        product=request.product,
+        version=request.version,
+        allow_break_glass=True,
+    )
+    release = verify(bundle, replace(agent.trust, status_url=None), question, status=status, at=now())
     require(release.commit.entry == case.chain[-1].entry, "log.fork")

@@ -82,6 +82,16 @@ def test_a_verified_release_says_what_was_proven() -> None:
     assert release.newest_policy == SECOND.policy
 
 
+def test_only_a_question_that_says_so_may_have_no_files_and_all_else_is_judged() -> None:
+    def code(**asked: Any) -> str:
+        return answer(lambda: judge(BUNDLE, **asked))
+
+    assert judge(BUNDLE, files=(), needs_files=False).artifacts == ()
+    assert code(files=()) == "artifact.missing"
+    assert code(files=(), needs_files=False, version="2.0") == "release.other"
+    assert code(files=(File(path=ARTIFACT, sha256=bytes(32)),), needs_files=False) == "artifact.other"
+
+
 @for_each_row(
     "case, status, trust, expected",
     [

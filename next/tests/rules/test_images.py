@@ -1,14 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which artifacts are images."""
 
-from functools import partial
-
 from quorumseal.kernel.documents import Sha256, Subject
-from quorumseal.kernel.verifier import Question
 from quorumseal.rules.file_names import check_artifact_names
-from quorumseal.rules.images import files_in, images_in, verify_without_files
+from quorumseal.rules.images import files_in, images_in
 from tests.stage.desk import refuses
-from tests.stage.office import Office
 from tests.stage.table import for_each_row
 
 DIGEST = "sha256:" + "00" * 32
@@ -42,12 +38,3 @@ def test_platforms_are_named_below_their_image_and_no_name_misleads() -> None:
     )
     with refuses("request.name_character"):
         check_artifact_names([artifact("widget/$(id)", "r.example/widget")])
-
-
-def test_a_release_without_files_is_judged_by_all_other_rules() -> None:
-    office = Office()
-    asked = office.release(artifacts=(artifact("widget", "r.example/widget"),))
-    judge = partial(verify_without_files, office.bundle(asked), office.trust, status=None, at=office.now)
-    assert judge(Question(files=())).commit.ceremony.request == asked
-    with refuses("release.other"):
-        judge(Question(files=(), version="2.0"))

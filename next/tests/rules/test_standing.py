@@ -5,11 +5,13 @@ import pytest
 
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.statements import Request
-from quorumseal.rules.standing import Condition, standing_of
+from quorumseal.kernel.status import open_status
+from quorumseal.rules.standing import Condition, open_whole_release, standing_of
 from quorumseal.rules.state import head_at
 from quorumseal.value import replace
 from tests.kernel.answers import OK
 from tests.rules.attempts import asks, verdict
+from tests.stage.desk import refuses
 from tests.stage.documents import DAY, MINUTE, approval, revoked_keys, signer, subject
 from tests.stage.office import POLICY, ROLES, TERMS, Office, witnessed_log
 from tests.stage.table import for_each_row
@@ -151,3 +153,15 @@ def test_no_release_gets_before_a_theft_by_the_dates_of_its_entries() -> None:
     office.force("commit", None, thiefs)
     office.release("3")  # held back since before the theft: its head would cover the thief's
     assert head_at(theft, office.state, office.store) == head
+
+
+def test_a_whole_release_is_stopped_by_its_bytes_although_none_are_at_hand() -> None:
+    office = Office()
+    office.release()
+    twin = office.release("2.0", artifacts=(subject(),))
+    office.release(action="hold")
+    office.look("bob")
+    bundle, status = office.bundle(twin), open_status(office.status_file(), office.trust)
+    assert open_whole_release(bundle, office.trust, status=None, at=office.now).ceremony.request == twin
+    with refuses("release.held"):
+        open_whole_release(bundle, office.trust, status=status, at=office.now)
