@@ -24,7 +24,7 @@ from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value, replace
 
 
-class Review(Value):
+class ProposalReview(Value):
     """Sentences have no full stops."""
 
     differences: tuple[Difference, ...]
@@ -37,12 +37,12 @@ class Review(Value):
     signed_by: tuple[str, ...]
 
 
-def review_change(proposal: Proposal, memory: Memory, *, at: datetime) -> Review:
+def review_change(proposal: Proposal, memory: Memory, *, at: datetime) -> ProposalReview:
     """The proposal has only valid signatures."""
     state, policy = memory.state, proposal.policy
     root, void = proposal.root or state.root, _made_void(policy, memory, at)
     known = advise(state.root, state.policy, at=at)
-    return Review(
+    return ProposalReview(
         differences=compare_policies(state.root, state.policy, root, policy, memory.owners),
         facts=(*_reach_of_revoked(policy, memory), *_consequences(proposal, state, at)),
         warnings=(

@@ -19,7 +19,7 @@ from quorumseal_addons.audit.answers.summary import find_gaps, reach_json
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.pack import add_size_option
 from quorumseal_addons.audit.screens import draw_reach, draw_rows
-from quorumseal_addons.audit.source import Source, add_source_options, open_audit
+from quorumseal_addons.audit.source import LogSource, add_source_options, open_audit
 
 _TOPICS: Final = {name: topic for name, (topic, _) in QUESTIONS.items()} | {
     "signed": SIGNED,
@@ -41,7 +41,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    question, word, source = arguments.question, arguments.word, Source.of(arguments)
+    question, word, source = arguments.question, arguments.word, LogSource.of(arguments)
     if (word is None) == (question in _WORDS):
         reason = f"audit ask {question} " + (
             f"needs a {_WORDS[question]}" if word is None else "takes no more"
@@ -72,7 +72,7 @@ def _answer(audit: Audit, question: str, word: str, size: int) -> Iterator[Audit
     return QUESTIONS[question][1](audit)
 
 
-def _draw(screen: Screen, rows: list[AuditRow], question: str, audit: Audit, source: Source) -> None:
+def _draw(screen: Screen, rows: list[AuditRow], question: str, audit: Audit, source: LogSource) -> None:
     topic = _TOPICS[question]
     answer = f"{count_text(len(rows), topic.noun, topic.plural)} {audit.period.text}"
     to_explain = sum(each.needs_explaining for each in rows) if topic.heading else 0

@@ -17,7 +17,7 @@ from quorumseal_addons.audit.examination.comparison import judge_forks
 from quorumseal_addons.audit.pack import find_defects, read_manifest
 from quorumseal_addons.audit.screens import draw_defects, draw_limits, draw_reach, draw_summary
 from quorumseal_addons.audit.source import (
-    Source,
+    LogSource,
     add_against_option,
     add_source_options,
     compare_with,
@@ -38,7 +38,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    source = Source.of(arguments)
+    source = LogSource.of(arguments)
     with open_audit(source, arguments) as audit:
         defects, summary = _check_pack(audit, source.copy) if source.copy and source.is_pack else (None, None)
         agree = compare_with(audit, arguments.against)

@@ -22,7 +22,7 @@ from quorumseal_addons.audit.examination.period import Period
 from quorumseal_addons.audit.pack import FORKS, PAGES, Draw, add_size_option, write_pack
 from quorumseal_addons.audit.screens import draw_reach
 from quorumseal_addons.audit.source import (
-    Source,
+    LogSource,
     add_against_option,
     add_source_options,
     compare_with,
@@ -58,7 +58,7 @@ def _read_position(text: str) -> int:
 
 
 def run(arguments: Namespace) -> int:
-    source, wants_lines = Source.of(arguments), arguments.entries or arguments.follow
+    source, wants_lines = LogSource.of(arguments), arguments.entries or arguments.follow
     if wants_lines == (arguments.folder is not None):
         reason = "audit export writes either a pack or lines of JSON"
         raise ExplainedError("usage.arguments", reason, "Name a new folder, or add --entries or --follow.")
@@ -87,7 +87,7 @@ def run(arguments: Namespace) -> int:
     return Exit.DONE
 
 
-def _stream(source: Source, arguments: Namespace) -> int:
+def _stream(source: LogSource, arguments: Namespace) -> int:
     if source.period.since or source.period.until or (arguments.follow and source.copy):
         reason = "Entries go by position and not by time, and a file cannot be followed"
         raise ExplainedError("usage.arguments", reason, "Use --position; or --entries with a file.")
@@ -127,7 +127,7 @@ def _write(audit: Audit, sample: Draw | None, folder: str) -> Summary:
     return summary
 
 
-def _draw(screen: Screen, summary: Summary, audit: Audit, folder: str, source: Source) -> None:
+def _draw(screen: Screen, summary: Summary, audit: Audit, folder: str, source: LogSource) -> None:
     screen.say(
         Mark.FACT, f"Wrote {as_word(folder)}: {count_text(summary.releases, 'release')} {audit.period.text}"
     )
@@ -140,5 +140,5 @@ def _draw(screen: Screen, summary: Summary, audit: Audit, folder: str, source: S
     screen.line()
     if (start := Path(folder, PAGES, "index.html")).exists():
         screen.command("Read it in a browser:", as_word(str(start)))
-    own = Source(copy=folder, trust=source.trust, home=source.home, period=Period())
+    own = LogSource(copy=folder, trust=source.trust, home=source.home, period=Period())
     screen.command("Check it; others add their own --trust:", own.command("check"))

@@ -14,12 +14,12 @@ from quorumseal_addons.audit.answers.questions import QUESTIONS
 from quorumseal_addons.audit.answers.rows import AuditRow
 from quorumseal_addons.audit.answers.summary import LIMITS, Summary, find_gaps, verdict_of
 from quorumseal_addons.audit.examination.audit import Audit
-from quorumseal_addons.audit.source import Source
+from quorumseal_addons.audit.source import LogSource
 
 MAX_ROWS_PER_QUESTION: Final = 10
 
 
-def draw_summary(screen: Screen, summary: Summary, audit: Audit, source: Source) -> None:
+def draw_summary(screen: Screen, summary: Summary, audit: Audit, source: LogSource) -> None:
     screen.say(*verdict_of(summary, audit))
     screen.add(f"{count_text(summary.releases, 'release')} {audit.period.text}")
     for name, rows in summary.to_explain.items():

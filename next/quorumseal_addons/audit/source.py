@@ -24,7 +24,7 @@ from quorumseal_addons.audit.examination.scratch import open_scratch
 from quorumseal_addons.audit.pack import read_manifest, read_pack
 
 
-class Source(Value):
+class LogSource(Value):
     """What the options say about the log and the period."""
 
     copy: str | None
@@ -34,7 +34,7 @@ class Source(Value):
     period: Period
 
     @classmethod
-    def of(cls, arguments: Namespace) -> "Source":
+    def of(cls, arguments: Namespace) -> "LogSource":
         period = Period(since=arguments.since, until=arguments.until)
         if period.since and period.until and period.until <= period.since:
             raise ExplainedError(
@@ -72,7 +72,7 @@ def add_against_option(parser: ArgumentParser) -> None:
 
 
 @contextmanager
-def open_audit(source: Source, arguments: Namespace) -> Iterator[Audit]:
+def open_audit(source: LogSource, arguments: Namespace) -> Iterator[Audit]:
     with ExitStack() as stack:
         if source.copy is None:
             host = stack.enter_context(open_host(arguments))
@@ -120,7 +120,7 @@ def _record_trouble(audit: Audit, trouble: Refusal) -> None:
         audit.doubts.append(says)
 
 
-def _find_pin(source: Source, arguments: Namespace) -> str:
+def _find_pin(source: LogSource, arguments: Namespace) -> str:
     if source.trust is not None:
         return read_trust_file(source.trust).root
     try:

@@ -16,7 +16,7 @@ from quorumseal_addons.images.registry import (
     INDEX,
     MANIFEST,
     MAX_MANIFEST_BYTES,
-    Document,
+    FetchedManifest,
     Repository,
     digest_in,
     objects_in,
@@ -127,7 +127,7 @@ def _read_manifest(repository: Repository, entry: Mapping[str, Any]) -> Mapping[
     return {}
 
 
-def _index(listed: list[dict[str, Any]]) -> Document:
+def _index(listed: list[dict[str, Any]]) -> FetchedManifest:
     return _document(INDEX, manifests=listed)
 
 
@@ -135,7 +135,7 @@ def _change_tag(
     repository: Repository,
     tag: str,
     lists: str,
-    write: Callable[[list[dict[str, Any]]], Document],
+    write: Callable[[list[dict[str, Any]]], FetchedManifest],
     *,
     add: dict[str, Any] | None = None,
     remove: Mapping[str, str] | None = None,
@@ -158,7 +158,7 @@ def _change_tag(
     raise ImageError("image.unreachable", f"{repository} forgets what is put under {tag}: who else writes?")
 
 
-def _entries_of_tag(found: Document | None, lists: str) -> list[dict[str, Any]] | None:
+def _entries_of_tag(found: FetchedManifest | None, lists: str) -> list[dict[str, Any]] | None:
     """Return the entries of a tag's list, or None if it is malformed: other tools may still read it."""
     with suppress(ImageError):
         listed = [] if found is None else objects_in(found.read(), lists)
@@ -174,9 +174,9 @@ def _push_blob(repository: Repository, data: bytes, media_type: str) -> dict[str
     return _descriptor(repository.push_blob(data), media_type, len(data))
 
 
-def _document(media_type: str, **said: Any) -> Document:
+def _document(media_type: str, **said: Any) -> FetchedManifest:
     whole = {"schemaVersion": 2, "mediaType": media_type, **said}
-    return Document(data=_json(whole), media_type=media_type)
+    return FetchedManifest(data=_json(whole), media_type=media_type)
 
 
 def _json(said: Mapping[str, Any]) -> bytes:
@@ -209,7 +209,7 @@ def remove_signatures(repository: Repository, image: str, annotations: Mapping[s
         _change_tag(repository, f"{_tag(image)}.{suffix}", "layers", write, remove=annotations)
 
 
-def _signed_manifest(repository: Repository, layers: list[dict[str, Any]]) -> Document:
+def _signed_manifest(repository: Repository, layers: list[dict[str, Any]]) -> FetchedManifest:
     files = {"type": "layers", "diff_ids": [digest_in(each) for each in layers]}
     config = _json({"architecture": "", "os": "", "config": {}, "rootfs": files})
     return _document(MANIFEST, config=_push_blob(repository, config, _CONFIG), layers=layers)

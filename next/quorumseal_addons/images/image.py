@@ -15,7 +15,7 @@ from quorumseal_addons.images.reference import Reference
 from quorumseal_addons.images.registry import (
     INDEXES,
     MANIFESTS,
-    Document,
+    FetchedManifest,
     Repository,
     digest_in,
     objects_in,
@@ -81,7 +81,7 @@ def inspect_image(repository: Repository, wanted: str) -> Image:
     return Image(digest=document.digest, platforms=platforms, is_index=True)
 
 
-def _platforms(repository: Repository, index: Document) -> Iterator[Platform]:
+def _platforms(repository: Repository, index: FetchedManifest) -> Iterator[Platform]:
     listed = objects_in(index.read(), "manifests")
     if len(listed) > 2 * MAX_PLATFORMS:
         raise _malformed(f"its index lists {len(listed)} manifests, more than any image has")
@@ -101,7 +101,7 @@ def _platforms(repository: Repository, index: Document) -> Iterator[Platform]:
         yield replace(found, name=longer)
 
 
-def _platform(repository: Repository, document: Document) -> Platform:
+def _platform(repository: Repository, document: FetchedManifest) -> Platform:
     manifest = document.read()
     layers = tuple(_layers(manifest))
     data = repository.fetch_blob(digest_in(manifest.get("config")))

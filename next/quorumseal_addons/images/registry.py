@@ -59,7 +59,7 @@ MAX_LIST_BYTES: Final = 16 << 20
 """For the list of attachments: one with the longest annotations that a registry accepts hides no other."""
 
 
-class Document(Value):
+class FetchedManifest(Value):
     """A manifest or an index, byte for byte."""
 
     data: bytes
@@ -155,19 +155,19 @@ class Repository:
     def __str__(self) -> str:
         return f"{self.host}/{self.name}"
 
-    def find_manifest(self, wanted: str) -> Document | None:
+    def find_manifest(self, wanted: str) -> FetchedManifest | None:
         """Return the manifest or index of a tag or digest, or None if there is none."""
         answer = self._call("GET", f"manifests/{wanted}", {"Accept": _TYPES})
         if answer.status == _MISSING:
             return None
         self._check_status(answer, _OK)
-        found = Document(
+        found = FetchedManifest(
             data=answer.body, media_type=answer.headers.get("content-type", "").partition(";")[0]
         )
         self._check_digest(found.data, wanted)
         return found
 
-    def fetch_manifest(self, wanted: str) -> Document:
+    def fetch_manifest(self, wanted: str) -> FetchedManifest:
         found = self.find_manifest(wanted)
         if found is None:
             raise ImageError("image.unknown", f"{self} has no image {wanted}")
@@ -208,7 +208,7 @@ class Repository:
         self._check_status(put, _CREATED)
         return digest
 
-    def push_manifest(self, wanted: str, document: Document) -> HttpAnswer:
+    def push_manifest(self, wanted: str, document: FetchedManifest) -> HttpAnswer:
         put = self._call("PUT", f"manifests/{wanted}", {"Content-Type": document.media_type}, document.data)
         return self._check_status(put, _CREATED)
 

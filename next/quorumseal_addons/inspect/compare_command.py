@@ -68,11 +68,11 @@ def _is_image(name: str) -> bool:
 
 def _compare_images(names: Sequence[str], until: float) -> list[Finding]:
     from quorumseal_addons.images.reference import read_reference
-    from quorumseal_addons.inspect.contents.memory import Memory
+    from quorumseal_addons.inspect.contents.memory import InventoryMemory
     from quorumseal_addons.inspect.contents.registry_images import ImageReader, find_image_changes, open_image
 
     *before, new = (open_image(read_reference(name), until) for name in names)
-    return find_image_changes(before[0] if before else None, new, ImageReader(Memory(), until))
+    return find_image_changes(before[0] if before else None, new, ImageReader(InventoryMemory(), until))
 
 
 def _compare_files(paths: Sequence[str], source: str | None, until: float) -> list[Finding]:

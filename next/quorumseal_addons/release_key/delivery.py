@@ -22,7 +22,7 @@ from quorumseal_addons.release_key.permission import (
     check_may_sign,
     find_release_key,
 )
-from quorumseal_addons.release_key.questions import Question, ask, read_command, wrong_answer
+from quorumseal_addons.release_key.questions import MachineQuestion, ask, read_command, wrong_answer
 from quorumseal_addons.release_key.service import FOLDER
 from quorumseal_addons.release_key.shares.keeper import Keeper
 from quorumseal_addons.release_key.signatures import files_of, messages_of
@@ -69,7 +69,7 @@ def _sign(host: OutletHost, case: Case, messages: tuple[bytes, ...]) -> Mapping[
     command = read_command(host.settings_file, case.request.product)
     _require_fresh_status(host)
     published = host.published(case.request.digest)
-    answer = ask(command, Question(bundle=published.bundle, status=published.status))
+    answer = ask(command, MachineQuestion(bundle=published.bundle, status=published.status))
     return dict(zip(messages, answer.signatures, strict=False))
 
 

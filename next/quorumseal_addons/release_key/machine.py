@@ -19,7 +19,7 @@ from quorumseal.refusal import require
 from quorumseal.rules.standing import open_whole_release
 from quorumseal.value import replace
 from quorumseal_addons.release_key.permission import MAX_STATUS_AGE, check_may_sign
-from quorumseal_addons.release_key.questions import Answer, Question
+from quorumseal_addons.release_key.questions import Answer, MachineQuestion
 from quorumseal_addons.release_key.signatures import messages_of
 
 MEMORY_NAME: Final = "memory.json"
@@ -45,7 +45,7 @@ def read_memory(folder: Path) -> MachineMemory:
     return read_file(read_bytes(str(folder / MEMORY_NAME), MAX_DOCUMENT_BYTES), MachineMemory)
 
 
-def answer(question: Question, folder: Path, key: PrivateKey, *, at: datetime) -> Answer:
+def answer(question: MachineQuestion, folder: Path, key: PrivateKey, *, at: datetime) -> Answer:
     """Sign a release that verifies whole, with a fresh status that lists it."""
     with _taking_turns(folder):
         trust, status = _learn(question.status, folder)

@@ -26,7 +26,7 @@ _MAX_SAID_CHARS: Final = 300
 _TRY_BY_HAND: Final = f"Try the command of [{TABLE}] in coordinator.toml by hand, as the coordinator's user."
 
 
-class Question(Document):
+class MachineQuestion(Document):
     """On the command's standard input.  It names no message: the machine works those out itself."""
 
     TYPE = "https://quorumseal.dev/release-key-question/v1"
@@ -54,7 +54,7 @@ def read_command(settings_file: Path, product: str) -> Sequence[str]:
     raise ExplainedError("usage.settings", reason, "Add the lines that release-key create has shown.")
 
 
-def ask(command: Sequence[str], question: Question) -> Answer:
+def ask(command: Sequence[str], question: MachineQuestion) -> Answer:
     try:
         code, answer, said = _run(command, write_file(question))
     except OSError as error:

@@ -12,7 +12,7 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file, write_fil
 from quorumseal.keys.sources import resolve_source, unlock_key
 from quorumseal.refusal import Refusal
 from quorumseal_addons.release_key.machine import KEY_NAME, answer
-from quorumseal_addons.release_key.questions import Question
+from quorumseal_addons.release_key.questions import MachineQuestion
 
 ABOUT: Final = """\
 Sign a release with the release key, if its whole quorum has approved it and
@@ -71,11 +71,11 @@ def run(arguments: Namespace) -> int:
     return Exit.DONE
 
 
-def _read_question() -> Question:
+def _read_question() -> MachineQuestion:
     """The clock is read afterwards: a caller could send slowly, until after a revocation."""
     try:
         return read_file(
-            b"" if sys.stdin.isatty() else sys.stdin.buffer.read(MAX_DOCUMENT_BYTES + 1), Question
+            b"" if sys.stdin.isatty() else sys.stdin.buffer.read(MAX_DOCUMENT_BYTES + 1), MachineQuestion
         )
     except Refusal:
         reason = "The release key is ready, but standard input has no question of a coordinator"

@@ -10,7 +10,7 @@ from quorumseal.cli.dialogue import confirm
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.governance.changes import doubted_since
 from quorumseal.governance.memory import Memory, recall
-from quorumseal.governance.review import Review, awaited_text, review_change
+from quorumseal.governance.review import ProposalReview, awaited_text, review_change
 from quorumseal.governance.words import all_of, root_text
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.sources import unlock_key
@@ -117,7 +117,7 @@ def show_and_sign(
 def report_proposal(
     agent: Agent,
     proposal: Proposal,
-    review: Review,
+    review: ProposalReview,
     state: LogState,
     *,
     since: datetime | None,
@@ -146,7 +146,7 @@ def report_proposal(
         screen.command("See them:", agent.home.command("list"))
 
 
-def _draw_adopted(agent: Agent, screen: Screen, review: Review, *, has_new_root: bool) -> None:
+def _draw_adopted(agent: Agent, screen: Screen, review: ProposalReview, *, has_new_root: bool) -> None:
     screen.say(Mark.PROVED, "The new policy holds.")
     screen.command(*status_command(Viewer(options=agent.home.option, status_file=bring_status(agent))))
     if has_new_root:

@@ -8,7 +8,7 @@ from typing import Final
 
 from quorumseal.governance.advice import advise, cost_of_lost_key
 from quorumseal.governance.description import describe
-from quorumseal.governance.review import Review
+from quorumseal.governance.review import ProposalReview
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.layout import GAP
@@ -41,7 +41,7 @@ def draw_code(screen: Screen, heading: str, code: str) -> None:
     screen.add(second, indent=GAP + " " * (len(first) - len(second)))
 
 
-def draw_review(screen: Screen, review: Review) -> None:
+def draw_review(screen: Screen, review: ProposalReview) -> None:
     width = max((len(each.about) for each in review.differences), default=0)
     for each in review.differences:
         screen.item(each.about.ljust(width), each.text, mark=Mark.WARNING if each.weakens else Mark.FACT)

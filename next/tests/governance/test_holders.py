@@ -8,7 +8,7 @@ from quorumseal.governance.checks import check_change
 from quorumseal.governance.description import describe
 from quorumseal.governance.holders import agents_of, confirmation_text
 from quorumseal.governance.plan import plan_of
-from quorumseal.governance.review import Review, review_change
+from quorumseal.governance.review import ProposalReview, review_change
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.rules.proposals import Enrolment, Proposal
@@ -39,7 +39,7 @@ def checked(office: GovernedOffice, *enrolments: Enrolment, listed: Any = LISTED
     return proposal
 
 
-def reviewed(office: GovernedOffice, *enrolments: Enrolment, **wishes: Any) -> Review:
+def reviewed(office: GovernedOffice, *enrolments: Enrolment, **wishes: Any) -> ProposalReview:
     return review_change(checked(office, *enrolments, **wishes), office.memory, at=office.now)
 
 

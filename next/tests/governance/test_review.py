@@ -6,7 +6,7 @@ from quorumseal.governance.checks import check_sponsored
 from quorumseal.governance.description import list_keys
 from quorumseal.governance.founding import draft_log_change
 from quorumseal.governance.policy_file import read_plan
-from quorumseal.governance.review import Review, awaited_text, review_change
+from quorumseal.governance.review import ProposalReview, awaited_text, review_change
 from quorumseal.governance.words import code_of, fingerprint
 from quorumseal.rules.proposals import Proposal
 from quorumseal.value import replace
@@ -15,7 +15,7 @@ from tests.stage.documents import DAY, names, revoked_keys
 from tests.stage.keys import key
 
 
-def review(office: GovernedOffice, proposal: Proposal) -> Review:
+def review(office: GovernedOffice, proposal: Proposal) -> ProposalReview:
     return review_change(proposal, office.memory, at=office.now)
 
 

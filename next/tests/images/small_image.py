@@ -8,7 +8,7 @@ from typing import Any
 
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.value import Value
-from quorumseal_addons.images.registry import INDEX, MANIFEST, Document, Repository
+from quorumseal_addons.images.registry import INDEX, MANIFEST, FetchedManifest, Repository
 from tests.images.small_registry import SmallRegistry
 
 _LAYER = "application/vnd.oci.image.layer.v1.tar"
@@ -20,8 +20,8 @@ class SmallImage(Value):
     """All that a registry holds of it."""
 
     blobs: tuple[bytes, ...]
-    manifests: tuple[Document, ...]
-    index: Document
+    manifests: tuple[FetchedManifest, ...]
+    index: FetchedManifest
 
     @property
     def digest(self) -> str:
@@ -67,7 +67,7 @@ def small_image(
 
     Without ``layers``, its only one holds no files.
     """
-    blobs, manifests, entries = list[bytes](), list[Document](), list[dict[str, Any]]()
+    blobs, manifests, entries = list[bytes](), list[FetchedManifest](), list[dict[str, Any]]()
     for name in platforms:
         system, _, architecture = name.partition("/")
         platform = {"os": system, "architecture": architecture}
@@ -85,13 +85,13 @@ def small_image(
         listed = [described(layer, _LAYER) for layer in layered]
         said = {"config": described(made, _CONFIG), "layers": listed, **(manifest or {})}
         document = json_of({"schemaVersion": 2, "mediaType": MANIFEST, **said})
-        manifests.append(Document(data=document, media_type=MANIFEST))
+        manifests.append(FetchedManifest(data=document, media_type=MANIFEST))
         entries.append({**described(document, MANIFEST), "platform": platform})
     index_data = json_of({"schemaVersion": 2, "mediaType": INDEX, "manifests": entries, **(index or {})})
     return SmallImage(
         blobs=tuple(blobs),
         manifests=tuple(manifests),
-        index=Document(data=index_data, media_type=INDEX),
+        index=FetchedManifest(data=index_data, media_type=INDEX),
     )
 
 

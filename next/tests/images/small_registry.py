@@ -14,7 +14,7 @@ from urllib.parse import parse_qs, urlsplit
 from quorumseal.value import Value
 from quorumseal.value import field as value_field
 from quorumseal_addons.images.reference import read_reference
-from quorumseal_addons.images.registry import INDEX, Document, Repository
+from quorumseal_addons.images.registry import INDEX, FetchedManifest, Repository
 
 _PLACE = re.compile(r"/v2/(?P<name>.+)/(?P<kind>manifests|blobs|referrers)/(?P<wanted>.+)")
 _CHUNK = bytes(1 << 16)
@@ -40,7 +40,7 @@ class SmallRegistry:
     wants: str = ""
     """The Authorization without which it answers nothing."""
     challenge: str = ""
-    manifests: dict[tuple[str, str], Document] = field(default_factory=dict)
+    manifests: dict[tuple[str, str], FetchedManifest] = field(default_factory=dict)
     blobs: dict[str, bytes] = field(default_factory=dict)
     lies: dict[str, Reply] = field(default_factory=dict)
     """By ``GET /v2/widget/manifests/1.0``."""
@@ -72,7 +72,7 @@ class SmallRegistry:
             case "POST", "blobs":
                 return Reply(202, headers={"Location": f"/v2/{name}/blobs/uploads/1?state=a%2Fb"})
             case "PUT", "manifests":
-                document = Document(data=body, media_type=headers.get("Content-Type", ""))
+                document = FetchedManifest(data=body, media_type=headers.get("Content-Type", ""))
                 self.manifests[name, wanted] = self.manifests[name, document.digest] = document
                 refers = self.lists_referrers and "subject" in json.loads(body)
                 return Reply(201, headers={"OCI-Subject": "yes"} if refers else {})

@@ -19,7 +19,7 @@ from quorumseal_addons.images.attachments import (
     remove_attachments,
     remove_signatures,
 )
-from quorumseal_addons.images.registry import INDEX, MANIFEST, MAX_MANIFEST_BYTES, Document
+from quorumseal_addons.images.registry import INDEX, MANIFEST, MAX_MANIFEST_BYTES, FetchedManifest
 from tests.images.small_image import small_image
 from tests.images.small_registry import Reply, SmallRegistry, small_registry
 from tests.stage.desk import refuses
@@ -87,12 +87,12 @@ def test_nothing_malformed_keeps_an_attachment_from_being_removed(registry: Smal
     push_attachment(repository, IMAGE, KIND, b"one", annotations={"of": "one"})
     if registry.lists_referrers:
         said = {"mediaType": MANIFEST, "artifactType": KIND, "subject": {"digest": IMAGE}, "Layers": []}
-        document = Document(data=json.dumps(said).encode(), media_type=MANIFEST)
+        document = FetchedManifest(data=json.dumps(said).encode(), media_type=MANIFEST)
         repository.push_manifest(document.digest, document)
     else:
         listed = repository.fetch_manifest(TAG).read()["manifests"]
         index = {"mediaType": INDEX, "manifests": [*listed, {"digest": "sha512:1"}]}
-        repository.push_manifest(TAG, Document(data=json.dumps(index).encode(), media_type=INDEX))
+        repository.push_manifest(TAG, FetchedManifest(data=json.dumps(index).encode(), media_type=INDEX))
     remove_attachments(repository, IMAGE, KIND, {"of": "one"})
     assert b"one" not in [*_readable(fetch_attachments(repository, IMAGE, KIND))]
 
@@ -148,7 +148,7 @@ def _junk(registry: SmallRegistry) -> Iterator[str]:
     )
     for said in every:
         manifest = {"mediaType": MANIFEST, "artifactType": KIND, **said}
-        document = Document(data=json.dumps(manifest).encode(), media_type=MANIFEST)
+        document = FetchedManifest(data=json.dumps(manifest).encode(), media_type=MANIFEST)
         registry.repository().push_manifest(document.digest, document)
         yield document.digest
     yield digest_of(b"a manifest that is not there")
@@ -205,7 +205,7 @@ def test_nothing_that_was_put_under_a_tag_keeps_out_what_is_published(there: dic
 def _publish_over(registry: SmallRegistry, there: dict[str, object]) -> None:
     for tag, media_type in ((TAG, INDEX), (f"{TAG}.sig", MANIFEST)):
         registry.repository().push_manifest(
-            tag, Document(data=json.dumps(there).encode(), media_type=media_type)
+            tag, FetchedManifest(data=json.dumps(there).encode(), media_type=media_type)
         )
     push_attachment(registry.repository(), IMAGE, KIND, b"one")
     add_signature(registry.repository(), IMAGE, KIND, b"payload", {"signature": "s"})

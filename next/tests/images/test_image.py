@@ -8,7 +8,7 @@ import pytest
 from quorumseal.rules.images import digest_text
 from quorumseal_addons.images.image import MAX_PLATFORMS, describe_image, inspect_image, requested_image
 from quorumseal_addons.images.reference import read_reference
-from quorumseal_addons.images.registry import INDEX, MANIFEST, Document
+from quorumseal_addons.images.registry import INDEX, MANIFEST, FetchedManifest
 from tests.images.small_image import PLATFORMS, described, json_of, small_image
 from tests.images.small_registry import Reply, SmallRegistry
 from tests.stage.desk import refuses
@@ -206,6 +206,6 @@ def test_a_list_that_is_said_to_hold_itself_is_refused_by_its_digest(registry: S
 
 
 def test_a_manifest_that_is_no_image_is_refused(registry: SmallRegistry) -> None:
-    registry.repository().push_manifest("1.0", Document(data=b"{}", media_type="text/html"))
+    registry.repository().push_manifest("1.0", FetchedManifest(data=b"{}", media_type="text/html"))
     with refuses("image.malformed", match="text/html"):
         inspect_image(registry.repository(), "1.0")

@@ -12,7 +12,7 @@ import pytest
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal_addons.images.login import Login
 from quorumseal_addons.images.reference import read_reference
-from quorumseal_addons.images.registry import INDEX, MAX_MANIFEST_BYTES, Document, Repository
+from quorumseal_addons.images.registry import INDEX, MAX_MANIFEST_BYTES, FetchedManifest, Repository
 from tests.images.small_image import small_image
 from tests.images.small_registry import Reply, SmallRegistry, small_registry
 from tests.stage.desk import refuses
@@ -198,7 +198,7 @@ def test_an_unknown_challenge_is_a_refusal(registry: SmallRegistry) -> None:
 @for_each_row("data", [b"", b"[]", b'{"a":1,"a":2}', b"[" * 100_000, b"\xff"])
 def test_a_manifest_that_is_no_object_or_repeats_a_name_is_refused(data: bytes) -> None:
     with refuses("image.malformed"):
-        Document(data=data, media_type=INDEX).read()
+        FetchedManifest(data=data, media_type=INDEX).read()
 
 
 def test_bytes_that_pass_for_an_image_and_for_a_list_of_images_are_refused() -> None:
@@ -209,4 +209,4 @@ def test_bytes_that_pass_for_an_image_and_for_a_list_of_images_are_refused() -> 
         b'{"mediaType": "another", "manifests": []}',
     ):
         with refuses("image.malformed", match="could take this for"):
-            Document(data=said, media_type=INDEX).read()
+            FetchedManifest(data=said, media_type=INDEX).read()

@@ -12,7 +12,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.findings import Finding
 from quorumseal.seams.inspectors import Baseline, LocalFile
 from quorumseal_addons.images.reference import read_reference
-from quorumseal_addons.inspect.contents.memory import Memory
+from quorumseal_addons.inspect.contents.memory import InventoryMemory
 from quorumseal_addons.inspect.contents.registry_images import ImageReader, find_image_changes, open_image
 from tests.images.small_image import small_image
 from tests.images.small_registry import Reply, SmallRegistry, small_registry
@@ -61,7 +61,7 @@ def compare(registry: SmallRegistry, layers: Sequence[bytes], **runs: Any) -> li
     small_image("1.1", layers=layers, config={"config": RUNS | runs}).place(registry, "1.1")
     until = time.monotonic() + 60
     old, new = (open_image(read_reference(f"{registry.host}/widget:{tag}"), until) for tag in ("1.0", "1.1"))
-    found = find_image_changes(old, new, ImageReader(Memory(), until))
+    found = find_image_changes(old, new, ImageReader(InventoryMemory(), until))
     return [change for change in found if change.is_warning]
 
 

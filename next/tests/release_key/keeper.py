@@ -10,7 +10,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.value import replace
 from quorumseal_addons.release_key.machine import answer, begin_memory
-from quorumseal_addons.release_key.questions import Question
+from quorumseal_addons.release_key.questions import MachineQuestion
 from quorumseal_addons.release_key.signatures import files_of, messages_of
 from tests.stage.documents import START, names, subject
 from tests.stage.keys import key, secret
@@ -31,10 +31,10 @@ class Keeper:
         self.key: PrivateKey = secret(label)
         begin_memory(folder, self.office.trust)
 
-    def question(self, asked: Request) -> Question:
-        return Question(bundle=self.office.bundle(asked), status=self.office.status_file())
+    def question(self, asked: Request) -> MachineQuestion:
+        return MachineQuestion(bundle=self.office.bundle(asked), status=self.office.status_file())
 
-    def sign(self, question: Question) -> tuple[bytes, ...]:
+    def sign(self, question: MachineQuestion) -> tuple[bytes, ...]:
         return answer(question, self.folder, self.key, at=self.office.now).signatures
 
     def files(self, asked: Request) -> dict[str, bytes]:

@@ -20,7 +20,7 @@ from quorumseal.governance.policy_file import read_plan
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file, write_file
 from quorumseal.value import replace
 from quorumseal_addons.release_key.questions import Answer as Signed
-from quorumseal_addons.release_key.questions import Question
+from quorumseal_addons.release_key.questions import MachineQuestion
 from tests.keys import ssh
 from tests.release_key.keeper import RULES
 from tests.stage.documents import MINUTE
@@ -50,7 +50,7 @@ def sign_as_set_up(run: Run, setup: dict[str, Any], **changes: Any) -> Answer:
     office = Office(at=now() - 60 * MINUTE, release_keys=read_plan(PLAN + setup["policy"]).release_keys)
     asked = office.release(**changes)
     command = tomllib.loads(setup["settings"])["release_key"]["command"]
-    question = Question(bundle=office.bundle(asked), status=office.status_file())
+    question = MachineQuestion(bundle=office.bundle(asked), status=office.status_file())
     return run(" ".join(command[command.index("release-key") :]), write_file(question))
 
 
@@ -76,7 +76,7 @@ def test_a_refusal_is_said_in_words_and_has_no_signature(run: Run) -> None:
         b"{}",
         b"[" * 100_000,
         b" " * (MAX_DOCUMENT_BYTES + 1),
-        write_file(Question(bundle=b"x", status=b"x")),
+        write_file(MachineQuestion(bundle=b"x", status=b"x")),
     ],
     ids=len,
 )

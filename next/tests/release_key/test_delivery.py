@@ -19,7 +19,7 @@ from quorumseal.seams.releases import ReleaseOutlet
 from quorumseal.value import replace
 from quorumseal_addons.release_key import delivery, questions, service
 from quorumseal_addons.release_key.machine import answer, begin_memory
-from quorumseal_addons.release_key.questions import Answer, Question
+from quorumseal_addons.release_key.questions import Answer, MachineQuestion
 from tests.release_key.keeper import listing
 from tests.stage.documents import DAY, revoked_keys, sign, with_digest
 from tests.stage.keys import secret
@@ -43,7 +43,7 @@ class Site:
         self.settings.write_text('[release_key]\ncommand = ["sign"]\n')
         begin_memory(folder, replace(Office().trust, root=served.state.root.digest))
 
-    def ask(self, _: Sequence[str], question: Question) -> Answer:
+    def ask(self, _: Sequence[str], question: MachineQuestion) -> Answer:
         return answer(question, self.folder, secret(self.key), at=now())
 
     def change(self, **changes: Any) -> None:
@@ -188,6 +188,8 @@ def test_a_machine_that_hangs_floods_or_fails_is_only_a_trouble(
 ) -> None:
     if "sleep" in script:
         monkeypatch.setattr(questions, "MAX_SECONDS", 0.05)
-    refusal = refusal_of(partial(questions.ask, ["sh", "-c", script], Question(bundle=b"x", status=b"x")))
+    refusal = refusal_of(
+        partial(questions.ask, ["sh", "-c", script], MachineQuestion(bundle=b"x", status=b"x"))
+    )
     assert says in str(refusal)
     assert str(refusal).isprintable()

@@ -13,7 +13,7 @@ from quorumseal.kernel.verifier import Bundle
 from quorumseal.refusal import Refusal
 from quorumseal.value import replace
 from quorumseal_addons.release_key.attestations import RELEASED_FILES, RELEASED_IMAGE
-from quorumseal_addons.release_key.questions import Question
+from quorumseal_addons.release_key.questions import MachineQuestion
 from quorumseal_addons.release_key.signatures import messages_of
 from tests.release_key.keeper import IMAGE, RULES, Keeper, listing
 from tests.stage.documents import MINUTE, need, revoked_keys, subject
@@ -28,7 +28,7 @@ def keeper(tmp_path: Path) -> Keeper:
     return Keeper(tmp_path)
 
 
-def refusal(keeper: Keeper, question: Question) -> str:
+def refusal(keeper: Keeper, question: MachineQuestion) -> str:
     return refusal_of(keeper.sign, question).code
 
 
@@ -80,7 +80,8 @@ def test_a_release_of_another_organisation_gets_no_signature(keeper: Keeper) -> 
     other = Office(replace(ROOT, quorum=(need("root", 3),)), release_keys=listing())
     asked = other.release()
     assert (
-        refusal(keeper, Question(bundle=other.bundle(asked), status=other.status_file())) == "root.not_pinned"
+        refusal(keeper, MachineQuestion(bundle=other.bundle(asked), status=other.status_file()))
+        == "root.not_pinned"
     )
 
 

@@ -16,7 +16,7 @@ MAX_INVENTORIES: Final = 2000
 MAX_INVENTORY_BYTES: Final = 4 << 20
 
 
-class Memory:
+class InventoryMemory:
     """A folder that may be lost or damaged at any time.  Without one, it keeps nothing."""
 
     def __init__(self, folder: str | None = None) -> None:

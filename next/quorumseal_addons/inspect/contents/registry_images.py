@@ -25,7 +25,7 @@ from quorumseal_addons.images.image import Image, Layer, Platform, inspect_image
 from quorumseal_addons.images.reference import Reference, read_reference
 from quorumseal_addons.images.registry import Repository
 from quorumseal_addons.inspect.contents.inventory import Format, Inventory
-from quorumseal_addons.inspect.contents.memory import Memory
+from quorumseal_addons.inspect.contents.memory import InventoryMemory
 from quorumseal_addons.inspect.contents.reader import compare_inventories, read_inventory
 from quorumseal_addons.inspect.findings import fact, place_finding, warning
 from quorumseal_addons.inspect.formats.container_image import LOWER_LAYERS_NEEDED, UPPER_PART
@@ -72,7 +72,7 @@ class ImagePart(Value):
 class ImageReader:
     """Reads parts of images, and remembers them."""
 
-    def __init__(self, memory: Memory, until: float) -> None:
+    def __init__(self, memory: InventoryMemory, until: float) -> None:
         self._memory, self.until = memory, until
         self._begins_until = min(until, time.monotonic() + MAX_SECONDS)
 
@@ -133,7 +133,7 @@ def _pad(size: int) -> bytes:
     return bytes(-size % BLOCK)
 
 
-def compare_images(sample: Sample, memory: Memory, until: float) -> Iterator[Finding]:
+def compare_images(sample: Sample, memory: InventoryMemory, until: float) -> Iterator[Finding]:
     """Yield what is new in each image of a release.  Its digest counts: its tag may lead elsewhere by now."""
     images, last = _list_images(sample.artifacts), sample.baseline
     earlier, reader = _list_images(last.artifacts if last else ()), ImageReader(memory, until)

@@ -8,14 +8,14 @@ from pathlib import PurePosixPath
 from quorumseal.record.findings import Finding
 from quorumseal.seams.inspectors import LocalFile, Sample
 from quorumseal_addons.inspect.contents.inventory import Format, Inventory
-from quorumseal_addons.inspect.contents.memory import Memory
+from quorumseal_addons.inspect.contents.memory import InventoryMemory
 from quorumseal_addons.inspect.contents.reader import compare_inventories, read_inventory
 from quorumseal_addons.inspect.findings import NOT_JUDGED, fact, place_finding, warning
 
 
 def compare_release(sample: Sample, scripted: Collection[str], *, until: float) -> Iterator[Finding]:
     """``scripted`` are packages that run a command where they are installed, as the evidence says."""
-    memory, last = Memory(sample.memory), sample.baseline
+    memory, last = InventoryMemory(sample.memory), sample.baseline
     pairs = match_artifacts(sample)
     yield NOT_JUDGED
     if last is None:
@@ -41,7 +41,7 @@ def _compare_file(
     sample: Sample,
     artifact: LocalFile,
     earlier: LocalFile | None,
-    memory: Memory,
+    memory: InventoryMemory,
     scripted: Collection[str],
     until: float,
 ) -> Iterator[Finding]:
@@ -58,7 +58,7 @@ def _compare_file(
     yield from compare_inventories(old, new, until=until, packages_with_scripts=scripted)
 
 
-def _find_inventory(artifact: LocalFile, memory: Memory, until: float) -> Inventory | None:
+def _find_inventory(artifact: LocalFile, memory: InventoryMemory, until: float) -> Inventory | None:
     found = memory.find(artifact.key)
     if found is None and artifact.path is not None:
         found = read_inventory(artifact.path, PurePosixPath(artifact.name).name, until=until)

@@ -9,7 +9,7 @@ from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
 from quorumseal.seams.inspectors import Baseline, Sample
 from quorumseal_addons.inspect.evidence.checks import Artifacts, CheckOutcome, count_tests, judge_check
-from quorumseal_addons.inspect.evidence.pipeline_job import JOB_FILE, PipelineJob
+from quorumseal_addons.inspect.evidence.pipeline_job import JOB_FILE, ClaimedJob
 from quorumseal_addons.inspect.evidence.report import EvidenceFile, Topic, list_jobs, list_reports
 from quorumseal_addons.inspect.findings import claim, warning
 
@@ -106,7 +106,7 @@ def _compare_tests(
 
 
 def _describe_jobs(
-    sample: Sample, evidence: Sequence[EvidenceFile], before: Sequence[PipelineJob]
+    sample: Sample, evidence: Sequence[EvidenceFile], before: Sequence[ClaimedJob]
 ) -> Iterator[Finding]:
     source = (sample.source or "").partition("@")[0]
     # A gate counts this file unread, whatever other files say.
@@ -124,7 +124,7 @@ def _describe_jobs(
             )
 
 
-def _compare_job(job: PipelineJob, before: Sequence[PipelineJob], requester: str, last: str) -> Finding:
+def _compare_job(job: ClaimedJob, before: Sequence[ClaimedJob], requester: str, last: str) -> Finding:
     names = [f"{job.repository} at {job.commit}", f"{job.workflow}, environment {job.environment}"]
     if not before:
         unknown = f", and nothing shows what published {last}" if last else ""
@@ -135,5 +135,5 @@ def _compare_job(job: PipelineJob, before: Sequence[PipelineJob], requester: str
     return warning("new-job", f"The workflow that publishes it changed since {last}, says {requester}", names)
 
 
-def _name_workflow(job: PipelineJob) -> tuple[str, str, str]:
+def _name_workflow(job: ClaimedJob) -> tuple[str, str, str]:
     return job.repository.lower(), job.workflow, job.workflow_digest

@@ -13,7 +13,7 @@ JOB_FILE: Final = "job.json"
 _COMMIT: Final = re.compile("[0-9a-f]{40}|[0-9a-f]{64}")
 
 
-class PipelineJob(Value):
+class ClaimedJob(Value):
     """The code of a job that a forge holds."""
 
     repository: str
@@ -26,12 +26,12 @@ class PipelineJob(Value):
     environment: str
 
 
-def read_pipeline_job(document: JsonPart) -> PipelineJob:
+def read_pipeline_job(document: JsonPart) -> ClaimedJob:
     """Read what a requester says about a job: only a gate knows whether the job that it holds is this one."""
-    fields = {name: document.text(name) for name in PipelineJob.__fields__}
+    fields = {name: document.text(name) for name in ClaimedJob.__fields__}
     if missing := [name for name, text in fields.items() if not text]:
         raise UnreadableEvidenceError(f"it names no {missing[0]}")
-    job = PipelineJob(**fields)
+    job = ClaimedJob(**fields)
     if not _COMMIT.fullmatch(job.commit) or not find_digest(job.workflow_digest):
         raise UnreadableEvidenceError("its commit or workflow_digest is none")
     return job

@@ -7,7 +7,7 @@ from enum import StrEnum, unique
 from typing import Final
 
 from quorumseal.value import Value
-from quorumseal_addons.inspect.evidence.pipeline_job import PipelineJob
+from quorumseal_addons.inspect.evidence.pipeline_job import ClaimedJob
 
 OTHER_DIGEST: Final = "another kind of digest"
 """Stands in ``about`` for files that a report names only by digests unknown here, such as SHA-1."""
@@ -67,7 +67,7 @@ class EvidenceReport(Value):
     """Whether the file has a signature; only ``provenance.py`` verifies one."""
     packages_with_scripts: frozenset[str] = frozenset()
     """Packages that run a command when they are installed, as a lock file says."""
-    job: PipelineJob | None = None
+    job: ClaimedJob | None = None
     """The job that will publish the release, as its requester says."""
     others: tuple["EvidenceReport", ...] = ()
     """What else the same file says: one file can have several attestations."""
@@ -87,5 +87,5 @@ def list_reports(evidence: Iterable[EvidenceFile]) -> list[EvidenceReport]:
     return [report for each in evidence if each.report for report in (each.report, *each.report.others)]
 
 
-def list_jobs(evidence: Iterable[EvidenceFile]) -> list[PipelineJob]:
+def list_jobs(evidence: Iterable[EvidenceFile]) -> list[ClaimedJob]:
     return [report.job for report in list_reports(evidence) if report.job]

@@ -37,7 +37,7 @@ _PROGRAM_IN_FRONT: Final = "program in front of the zip"
 _DISAGREE: Final = "its two lists of files disagree, so that installers see different ones"
 
 
-class Member(Value):
+class ZipMember(Value):
     """A file, as the list at the end has it."""
 
     raw_name: bytes
@@ -112,7 +112,7 @@ def _add_program_in_front(descriptor: int, size: int, found: Collection) -> None
         found.add_file(_PROGRAM_IN_FRONT, size, _pay(read_part(descriptor, 0, size), found))
 
 
-def _add_member(descriptor: int, member: Member, start: int, found: Collection, name: str) -> None:
+def _add_member(descriptor: int, member: ZipMember, start: int, found: Collection, name: str) -> None:
     packed = read_part(descriptor, start, member.packed_size)
     if member.flags & _ENCRYPTED or member.method not in (_STORED, _DEFLATED):
         raise UnreadableError("it has a file that is encrypted, or packed in a rare way")
@@ -153,7 +153,7 @@ def _find_list(descriptor: int, size: int) -> tuple[int, int, int, int]:
     return origin + start, length, count, origin
 
 
-def _list_members(descriptor: int, size: int) -> Iterator[Member]:
+def _list_members(descriptor: int, size: int) -> Iterator[ZipMember]:
     start, length, count, origin = _find_list(descriptor, size)
     if length > _MAX_LIST_BYTES:
         raise UnreadableError("its list of files is larger than any honest one")
@@ -168,7 +168,7 @@ def _list_members(descriptor: int, size: int) -> Iterator[Member]:
         raw_name = listed[at + _LISTED.size : name_end]
         if any(kind == _OTHER_NAME and data[5:] != raw_name for kind, data in _split_extra(extra)):
             raise UnreadableError("it has two names for one file, and installers differ in which they take")
-        yield Member(
+        yield ZipMember(
             raw_name=raw_name,
             flags=fields[3],
             method=fields[4],
@@ -201,7 +201,7 @@ def _split_extra(extra: bytes) -> Iterator[tuple[int, bytes]]:
         extra = extra[4 + length :]
 
 
-def _check_local_header(descriptor: int, member: Member, end: int, padding: int) -> int:
+def _check_local_header(descriptor: int, member: ZipMember, end: int, padding: int) -> int:
     """Return where a file's bytes begin; refuse a header that says something else than the list."""
     header = pread(descriptor, _LOCAL.size + len(member.raw_name), member.start)
     if len(header) < _LOCAL.size or not header.startswith(b"PK\3\4"):
