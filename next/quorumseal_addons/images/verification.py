@@ -93,14 +93,14 @@ def _match(
     """Names count as those of files do: one image must not pass for another, nor an old one for a new one."""
     release = f"{request.product} {request.version}"
     images = [(each, found) for each in images_in(request.artifacts) if (found := find_reference(each))]
-    called = (
-        [each for each in images if each[1].place == asked.place]
-        or [each for each in images if each[1].repository == asked.repository]
-        or [each for each in images if _last_part(each[1]) == _last_part(asked)]  # a mirror's prefix
-    )
+    alike = [each for each in images if _last_part(each[1]) == _last_part(asked)]
+    best = max((_likeness(asked, approved) for _, approved in alike), default=None)
+    called = [each for each in alike if _likeness(asked, each[1]) == best]
+    is_clear = len({image.digest for image, _ in called}) == 1
     for image, approved in (*called, *images):
         for artifact in (each for each in image.subjects if digest_text(each) == digest):
-            is_honest = (image, approved) in called and _is_honest(asked.tag, approved.tag, request.version)
+            is_called = is_clear and (image, approved) in called
+            is_honest = is_called and _is_honest(asked.tag, approved.tag, request.version)
             require(renamed or is_honest, "artifact.renamed", release=release, name=image.address)
             return image, artifact
     raise Refusal("artifact.other", release=release)
@@ -110,9 +110,15 @@ def _last_part(reference: Reference) -> str:
     return reference.repository.rpartition("/")[2]
 
 
+def _likeness(asked: Reference, approved: Reference) -> tuple[bool, int, bool]:
+    """As in rule A, the longest end counts: a mirror has a prefix of its own."""
+    is_end = f"/{asked.repository}".endswith(f"/{approved.repository}")
+    return asked.place == approved.place, len(approved.repository) * is_end, asked.tag == approved.tag
+
+
 def _is_honest(tag: str, approved_tag: str, version: str) -> bool:
     """Whether a tag promises no other version: ``1.0`` and ``release-1.0`` fit 1.0.3, ``latest`` fits any."""
-    if tag == approved_tag or not re.match(r"v?[0-9]|.*[0-9]\.[0-9]", tag):
+    if tag == approved_tag or not re.search("[0-9]", tag):
         return True
     said, right = (re.sub("^[^0-9]*", "", text) for text in (tag, version))
     return f"{right}.".startswith(f"{said}.")

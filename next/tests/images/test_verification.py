@@ -60,6 +60,26 @@ def test_an_image_passes_only_as_what_it_was_approved_as(site: Site, verify: Ver
     assert {line: verify(line) for line in expected} == expected
 
 
+def test_no_old_image_passes_under_a_tag_with_another_number(site: Site, verify: Verify) -> None:
+    site.commit("r27", site.push("r27"))
+    site.work()
+    expected = {"build-27": "r27", **dict.fromkeys(["r28", "V28", "build-28"], "artifact.renamed")}
+    for tag in expected:
+        site.push(tag, "r27")
+    assert {tag: verify(f"widget:{tag}") for tag in expected} == expected
+
+
+def test_no_mirror_exchanges_two_images_that_share_a_last_name(site: Site, verify: Verify) -> None:
+    site.commit("1.0", (*site.push("1.0", "debug", "debug/api"), *site.push("1.0", "plain", "shop/api")))
+    expected = {
+        "mirror/debug/api": "1.0",
+        **dict.fromkeys(["mirror/shop/api", "mirror/api"], "artifact.renamed"),
+    }
+    for name in expected:
+        site.push("1.0", "debug", name)
+    assert {name: verify(f"{name}:1.0 --bundle widget@1.0.quorumseal.json") for name in expected} == expected
+
+
 def test_a_manifest_that_was_approved_as_a_file_never_passes_as_an_image(site: Site, verify: Verify) -> None:
     site.commit("1.0", (replace(site.push("1.0")[0], uri=None),))
     assert verify("widget:1.0 --bundle widget@1.0.quorumseal.json --renamed") == "artifact.other"
