@@ -134,6 +134,17 @@ def test_the_status_is_witnessed_within_two_hours_and_lists_the_release(keeper: 
     assert keeper.sign(keeper.question(asked))
 
 
+def test_a_former_quorum_gets_signatures_until_the_machine_has_seen_the_next_policy(keeper: Keeper) -> None:
+    """A limit, which the manual names."""
+    fork = Office(release_keys=listing(), rules=RULES)
+    asked = fork.release("6.6", by="alice dan")
+    forged = Question(bundle=fork.bundle(asked), status=fork.status_file())
+    changing(signers=WITHOUT_DAN, revoked_keys=revoked_keys("dan"))(keeper.office)
+    assert keeper.sign(forged)
+    assert keeper.files(keeper.office.release())
+    assert refusal(keeper, forged) == "policy.too_old"
+
+
 def test_no_artifact_is_signed_whole_whatever_its_name(keeper: Keeper) -> None:
     """Notes called Release once passed for the list of files (A10)."""
     notes = b"0" * 64 + b"  widget.tar.gz\n"
