@@ -84,8 +84,7 @@ class Publisher:
                 )
             if stands:
                 undelivered = self.shelf.find_undelivered(case)  # first: what it calls delivered is there
-                with self._writer.storage.reading() as transaction:
-                    beside |= files_beside(transaction, case.release)
+                beside = self.shelf.find_files(case)
         end = time.monotonic() + MAX_DELIVERY_WAIT_SECONDS
         places = (each.find_place(head, name, bundle, until=end) for each in self._deliveries)
         return Published(

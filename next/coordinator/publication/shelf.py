@@ -2,6 +2,7 @@
 """What add-ons keep in the database: their own papers, and the files that they publish beside bundles."""
 
 from collections.abc import Mapping
+from functools import partial
 from typing import Final
 
 from coordinator.storage.transaction import Transaction
@@ -28,7 +29,7 @@ class Shelf:
 
     def recall(self, add_on: str, name: str) -> bytes | None:
         with self._writer.storage.reading() as transaction:
-            return transaction.find_paper(f"add-on {add_on}", name)
+            return _recall(transaction, add_on, name)
 
     def remember(self, add_on: str, name: str, data: bytes | None) -> None:
         self._writer.run(lambda batch: batch.transaction.put_paper(f"add-on {add_on}", name, data)).result()
@@ -54,6 +55,21 @@ class Shelf:
                 trouble = self.troubles.get((add_on, case.release)) or self.troubles.get((add_on, ""))
                 missing.append(Undelivered(add_on=add_on, trouble=trouble.reason if trouble else _NO_TROUBLE))
         return tuple(missing)
+
+    def find_files(self, case: Case) -> dict[str, bytes]:
+        """Leave out what is still to be withdrawn of an earlier release of its version."""
+        with self._writer.storage.reading() as transaction:
+
+            def is_own(path: str) -> bool:
+                had = find_delivered(partial(_recall, transaction), path.partition("/")[0], case.release)
+                return had is None or had.request == case.request.digest
+
+            files = files_beside(transaction, case.release)
+            return {path: data for path, data in files.items() if is_own(path)}
+
+
+def _recall(transaction: Transaction, add_on: str, name: str) -> bytes | None:
+    return transaction.find_paper(f"add-on {add_on}", name)
 
 
 def files_beside(transaction: Transaction, release: str) -> Mapping[str, bytes]:

@@ -156,11 +156,11 @@ class Registries:
                     partial(remove_attachments, repository, image.digest, each)
                     for each in (BUNDLE, BUNDLE_TYPE)
                 ]
-                try:
-                    for step in steps:
+                for step in steps:
+                    try:
                         step(mark)
-                except ExplainedError as failure:
-                    failures.append(failure)
+                    except ExplainedError as failure:
+                        failures.append(failure)
         if failures:
             raise failures[0]
 

@@ -40,7 +40,7 @@ _HUB: Final = {"docker.io": "registry-1.docker.io"}
 _CHALLENGE: Final = re.compile(r'(\w+)="([^"]*)"')
 _LOCAL: Final = re.compile(r"(?:localhost|127\.[0-9.]+|\[::1\])(?::[0-9]+)?")
 _OK, _CREATED, _ACCEPTED, _UNAUTHORISED, _FORBIDDEN, _MISSING = 200, 201, 202, 401, 403, 404
-_BUSY: Final = (429, 500, 502, 503, 504)
+_NO_SUCH_CALL: Final = (400, 404, 405, 406, 501)
 _DIGEST: Final = re.compile("sha256:[0-9a-f]{64}")
 _NEXT: Final = re.compile(r'<([^>]+)>; *rel="?next"?')
 _SPELLINGS: Final = {
@@ -227,7 +227,7 @@ class Repository:
         place, found, read = f"referrers/{digest}?{urlencode({'artifactType': artifact_type})}", [], 0
         for _ in range(_MAX_PAGES):
             answer = self._call("GET", place, most_bytes=MAX_LIST_BYTES)
-            if answer.status in _BUSY:  # it may have a list: approvals in there would stay
+            if answer.status not in _NO_SUCH_CALL:  # it may have a list: approvals in there would stay
                 self._check_status(answer, _OK)
             if answer.status != _OK or not answer.headers.get("content-type", "").startswith(INDEX):
                 return None

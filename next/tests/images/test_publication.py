@@ -9,7 +9,9 @@ import pytest
 from quorumseal.kernel.policy import Action, ReleaseKey
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.sigstore import BUNDLE
+from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.images import digest_text, images_in
+from quorumseal.seams.deliveries import Delivered, keep_delivered
 from quorumseal_addons.images import publication
 from quorumseal_addons.images.attachments import fetch_attachments
 from quorumseal_addons.images.verification import BUNDLE_TYPE
@@ -63,13 +65,35 @@ def test_a_registry_that_is_busy_or_deletes_nothing_is_named_until_the_approvals
     asked = site.commit("1.0", site.push("1.0"))
     site.work()
     site.commit("1.0", asked.artifacts, Action.REVOKE)
-    site.registry.lies[f"GET /v2/widget/referrers/{digest_text(asked.artifacts[0])}"] = Reply(503)
-    assert "status 503" in site.work()[0]
+    for status in (503, 522, 408, 403):  # none of them says that there is no list
+        site.registry.lies[f"GET /v2/widget/referrers/{digest_text(asked.artifacts[0])}"] = Reply(status)
+        assert site.work()
     site.registry.lies, site.registry.deletes = {}, False
     assert "does not delete" in site.work()[0]
     assert attached(site, asked) == (1, 2, 0, 0)
     site.registry.deletes = True
     assert (site.work(), attached(site, asked)) == ([], (0, 0, 0, 0))
+
+
+def test_a_tag_that_cannot_be_changed_keeps_no_referrer_from_being_withdrawn(site: Site) -> None:
+    asked = site.commit("1.0", site.push("1.0"))
+    site.work()
+    site.commit("1.0", asked.artifacts, Action.REVOKE)
+    tag = f"{digest_text(asked.artifacts[0]).replace(':', '-')}.att"
+    site.registry.lies[f"PUT /v2/widget/manifests/{tag}"] = Reply(400)
+    assert "status 400" in site.work()[0]
+    assert attached(site, asked) == (0, 0, 2, 0)
+
+
+def test_what_was_made_for_an_earlier_release_of_a_version_is_not_handed_out_with_the_next(
+    site: Site,
+) -> None:
+    """Else the signatures of a revoked image would be attached again, and never withdrawn."""
+    asked = site.commit("1.0", site.push("1.0"))
+    sign(site, asked, "release")
+    for request, count in ((digest_of(b"the revoked one"), 0), (asked.digest, 1)):
+        keep_delivered(site.host.remember, "signatures", "widget@1.0", Delivered(request=request, edition=""))
+        assert len(site.host.published(asked.digest).beside) == count
 
 
 def test_signatures_follow_when_the_listed_key_has_made_them_and_go_with_it(

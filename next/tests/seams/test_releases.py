@@ -141,6 +141,6 @@ def test_a_coordinator_names_no_file_outside_the_folders_of_add_ons(
     site: Site, monkeypatch: pytest.MonkeyPatch, path: str
 ) -> None:
     asked = site.release("1.0")
-    monkeypatch.setattr("coordinator.publication.publisher.files_beside", lambda *_: {path: b""})
+    monkeypatch.setattr("coordinator.publication.shelf.files_beside", lambda *_: {path: b""})
     with pytest.raises(Refusal, match=r"coordinator\.answer"):
         site.served.link("dan").get_published(asked.digest)
