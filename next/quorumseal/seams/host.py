@@ -6,7 +6,6 @@ import threading
 from argparse import ArgumentParser, Namespace
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
-from datetime import datetime
 from importlib import import_module
 from pathlib import Path
 from typing import Final, Protocol
@@ -14,9 +13,7 @@ from typing import Final, Protocol
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.record.record import Record, digests_to_read, make_record
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.cases import cases_of
 from quorumseal.rules.history import History
 from quorumseal.rules.state import LogState
 from quorumseal.wire.parcels import Item
@@ -82,14 +79,6 @@ def add_host_options(parser: ArgumentParser) -> None:
 def open_host(arguments: Namespace) -> AbstractContextManager[AgentHost]:
     opened: AbstractContextManager[AgentHost] = import_module(_AGENT_HOST).open_host(arguments)
     return opened
-
-
-def find_record(host: Host, product: str, version: str, *, at: datetime) -> Record | None:
-    with host.log() as (state, history):
-        cases = cases_of(history, product, version)
-        if not cases:
-            return None
-        return make_record(cases, state, history, host.attachments(digests_to_read(cases)), at=at)
 
 
 @contextmanager

@@ -1,10 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a registry has under an address.  A child process asks it, so no parser runs beside a signing key."""
 
-import subprocess
-import sys
 from collections.abc import Sequence
-from tempfile import TemporaryFile
 from typing import Final
 
 from quorumseal.cli.refusals import ExplainedError
@@ -13,6 +10,7 @@ from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, Subject, r
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.record.findings import Finding
 from quorumseal.refusal import Refusal, require
+from quorumseal.seams.child_process import ask_child
 from quorumseal.terminal.foreign_text import visible
 
 MAX_DESCRIPTION_SECONDS: Final = 20.0
@@ -74,21 +72,13 @@ class ImageDescriptions(Document):
 def describe(
     wanted: Sequence[WantedImage], modules: Sequence[str] = IMAGE_READERS
 ) -> tuple[ImageDescription, ...]:
+    question, seconds = write_file(WantedImages(images=tuple(wanted))), 2 * MAX_DESCRIPTION_SECONDS
     for module in modules:
         try:
-            with TemporaryFile() as answer:
-                subprocess.run(  # noqa: S603 - a module of our own table
-                    [sys.executable, "-P", "-m", module],  # -P: no module comes from the present folder
-                    input=write_file(WantedImages(images=tuple(wanted))),
-                    stdout=answer,
-                    stderr=subprocess.DEVNULL,
-                    timeout=2 * MAX_DESCRIPTION_SECONDS,
-                    check=True,
-                )
-                answer.seek(0)
-                found = read_file(answer.read(MAX_DOCUMENT_BYTES + 1), ImageDescriptions).images
+            written = ask_child(module, question, max_bytes=MAX_DOCUMENT_BYTES, max_seconds=seconds)
+            found = read_file(written, ImageDescriptions).images
             require(len(found) == len(wanted), "format.malformed")
-        except (OSError, subprocess.SubprocessError, Refusal):
+        except Refusal:
             continue
         return found
     reason, next_step = (

@@ -3,11 +3,8 @@
 
 import hashlib
 import json
-import subprocess
-import sys
 from collections.abc import Sequence
 from datetime import datetime
-from tempfile import TemporaryFile
 from typing import Final
 
 from quorumseal.cli.table import INSPECTED_CHECKS, INSPECTORS
@@ -17,6 +14,7 @@ from quorumseal.proofs.strict_json.objects import JsonObject, Name
 from quorumseal.record.findings import MAX_FINDINGS_BYTES, Finding
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
+from quorumseal.seams.child_process import ask_child
 
 MAX_INSPECTION_SECONDS: Final = 120.0
 MAX_INSPECTION_BYTES: Final = MAX_FINDINGS_BYTES
@@ -97,20 +95,10 @@ def inspect(
 
 
 def _ask(module: str, sample: Sample, max_seconds: float) -> Inspection:
+    question = json.dumps(sample.to_json()).encode()
     try:
-        with TemporaryFile() as answer:
-            subprocess.run(  # noqa: S603 - a module of our own table
-                # -P: else Python would load modules from the present folder, where a download can be.
-                [sys.executable, "-P", "-m", module],
-                input=json.dumps(sample.to_json()).encode(),
-                stdout=answer,
-                stderr=subprocess.DEVNULL,
-                timeout=max_seconds,
-                check=True,
-            )
-            answer.seek(0)
-            written = answer.read(MAX_INSPECTION_BYTES + 1)
+        written = ask_child(module, question, max_bytes=MAX_INSPECTION_BYTES, max_seconds=max_seconds)
         return Inspection.read(Fields(read_json(written, max_bytes=MAX_INSPECTION_BYTES)))
-    except (OSError, subprocess.SubprocessError, Refusal):
+    except Refusal:
         says = f"Files and evidence were not looked into: {module} gave no answer"
         return Inspection.unanswered(f"{says}. Try again, or install Quorumseal again")

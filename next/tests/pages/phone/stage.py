@@ -21,10 +21,10 @@ from coordinator.server.host import CoordinatorHost
 from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.record.findings import Finding, write_findings
 from quorumseal.record.marks import Mark
-from quorumseal.record.record import Record
+from quorumseal.record.record import Record, digests_to_read, make_record
 from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.cases import cases_of
 from quorumseal.rules.notes import DecisionNotes, RequestNotes
-from quorumseal.seams.host import find_record
 from quorumseal.value import replace
 from quorumseal_addons.pages.phone.page_file import write_page
 from quorumseal_addons.pages.settings import PagesSettings
@@ -131,9 +131,9 @@ class Relayed(Served):
         return asked.version
 
     def record(self, asked: Request) -> Record:
-        record = find_record(self.host, asked.product, asked.version, at=now())
-        assert record is not None
-        return record
+        with self.host.log() as (state, history):
+            cases = cases_of(history, asked.product, asked.version)
+            return make_record(cases, state, history, self.host.attachments(digests_to_read(cases)), at=now())
 
     def despite(self, asked: Request) -> set[str]:
         """Return the warnings that the record says pia has approved despite."""

@@ -1,0 +1,29 @@
+# SPDX-License-Identifier: Apache-2.0
+"""How the core asks an add-on that reads hostile bytes: in a process of its own, which has no key."""
+
+import subprocess
+import sys
+from tempfile import TemporaryFile
+
+from quorumseal.refusal import Refusal, require
+
+
+def ask_child(module: str, question: bytes, *, max_bytes: int, max_seconds: float) -> bytes:
+    """Return what a module writes to its standard output; refuse if it fails, stalls or says too much."""
+    try:
+        with TemporaryFile() as answer:
+            subprocess.run(  # noqa: S603 - a module of our own table
+                # -P: else Python would load modules from the present folder, where a download can be.
+                [sys.executable, "-P", "-m", module],
+                input=question,
+                stdout=answer,
+                stderr=subprocess.DEVNULL,
+                timeout=max_seconds,
+                check=True,
+            )
+            answer.seek(0)
+            written = answer.read(max_bytes + 1)
+    except (OSError, subprocess.SubprocessError):
+        raise Refusal("add_on.failed") from None
+    require(len(written) <= max_bytes, "add_on.failed")
+    return written
