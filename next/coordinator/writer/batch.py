@@ -61,7 +61,7 @@ class OpenBatch:
             return error
         return result
 
-    def seal(self) -> Head | None:
+    def sign_and_store(self) -> Head | None:
         """Sign and store what has been added."""
         head = self._head
         for state in self._ends.values():

@@ -252,7 +252,7 @@ class Writer:
             outcomes, batch = self._decide(transaction, works)
             added = [each.entry.data for each in transaction.added]
             began = time.monotonic()
-            head = batch.seal()
+            head = batch.sign_and_store()
             self._rewinds.save_shown(transaction)
         self._rewinds.confirm_saved()
         if head is not None and added:

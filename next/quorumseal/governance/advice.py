@@ -22,7 +22,7 @@ def advise(root: Root, policy: Policy, *, at: datetime) -> list[str]:
         *_expiry(policy, at),
         *_root(root, policy),
         *_rules(policy),
-        *_emergencies(policy),
+        *_break_glasses(policy),
         *_witnesses(policy),
     ]
     return list(dict.fromkeys(found))
@@ -80,7 +80,7 @@ def _rules(policy: Policy) -> Iterator[str]:
             yield f"No release of {names_text(sorted(lasting), 'or')} can be revoked: no rule says how"
 
 
-def _emergencies(policy: Policy) -> Iterator[str]:
+def _break_glasses(policy: Policy) -> Iterator[str]:
     for rule in rules_for(Action.BREAK_GLASS, policy.rules):
         for full in (
             each for each in rules_for(Action.RELEASE, policy.rules) if each.products & rule.products

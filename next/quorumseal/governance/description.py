@@ -97,7 +97,7 @@ def _terms(terms: Terms) -> Iterator[Line]:
     if terms.turns:
         yield "invited", ", then ".join(terms.turns)
     veto, report = duration_text(terms.veto_window), duration_text(terms.report_within)
-    yield "emergencies", f"{terms.break_glass_per_quarter} a quarter; {veto} to veto; {report} to report"
+    yield "break-glasses", f"{terms.break_glass_per_quarter} a quarter; {veto} to veto; {report} to report"
     yield from (("source", source_text(each)) for each in terms.sources or ())
     if terms.drill:
         yield "drill", "one person has all the keys, so verify refuses its releases"

@@ -51,7 +51,7 @@ _TERMS: Final[dict[str, Callable[[Terms], str]]] = {
     "invited in turn": lambda terms: ", ".join(terms.turns) or "none",
     "time to veto": lambda terms: duration_text(terms.veto_window),
     "time to report": lambda terms: duration_text(terms.report_within),
-    "emergencies": lambda terms: f"{terms.break_glass_per_quarter} a quarter",
+    "break-glasses": lambda terms: f"{terms.break_glass_per_quarter} a quarter",
     "sources": lambda terms: "; ".join(map(source_text, terms.sources or ())) or "none",
     "drill": lambda terms: "yes" if terms.drill else "no",
 }
@@ -237,7 +237,7 @@ def _terms(was: Terms, now: Terms) -> Iterator[Difference]:
         "extensions": now.max_extensions > was.max_extensions,
         "time to veto": now.veto_window < was.veto_window,
         "time to report": now.report_within > was.report_within,
-        "emergencies": now.break_glass_per_quarter > was.break_glass_per_quarter,
+        "break-glasses": now.break_glass_per_quarter > was.break_glass_per_quarter,
         "sources": not {*(was.sources or ())} <= {*(now.sources or ())},
         "drill": was.drill,
     }

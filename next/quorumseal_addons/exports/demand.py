@@ -17,14 +17,14 @@ from quorumseal.value import Value
 _RELEASE_KEY: Final = "release-key"
 _MISSED_BY_RELEASE_KEY: Final = (
     "- versions: an old release passes for a new one;",
-    "- that the release was taken back, or the release key replaced, since.",
+    "- that the release was revoked, or the release key replaced, since.",
 )
 _MISSED_BY_APPROVALS: Final = (
     "- who asked for the release: they would count here;",
     "- versions: an old release passes for a new one;",
     "- vetoes, deadlines, checks, and the roles in which people approved;",
     "- the log: approvals count that it never had, and a no in it does not;",
-    "- that the release was taken back, or a key revoked, since;",
+    "- that the release or a key was revoked since;",
     "- approvals by keys that this policy no longer lists: they do not count here.",
 )
 

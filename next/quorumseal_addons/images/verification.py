@@ -41,7 +41,7 @@ def judge_image(address: str, known: Knowledge, demands: Demands) -> Verified:
     refusal: ExplainedError = ImageError(
         "bundle.missing",
         "its registry has no bundle for it",
-        "It may never have been released, or was taken back. If you have its bundle, name it with --bundle.",
+        "It may never have been released, or was revoked. If you have its bundle, name it with --bundle.",
     )
     for data in bundles:
         try:

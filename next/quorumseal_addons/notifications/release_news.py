@@ -134,7 +134,7 @@ class ReleaseNews:
                 f"Break-glass: {self._name} counts until {time_text(until)}, unless it is ratified",
                 *tell_approvals(main),
                 at=at,
-                line=f"{self._name} was released as an emergency, without the full quorum",
+                line=f"{self._name} was released by break-glass, without the full quorum",
             )
             asks = f"quorumseal start {self._case.release}" if self._who(Task.RATIFY) else told.command
             yield replace(told, round=str(at), command=asks)

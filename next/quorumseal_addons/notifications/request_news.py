@@ -87,7 +87,7 @@ class RequestNews:
 
     def _alarm(self, to: frozenset[str], kind: str, predicate: str, *advice: str) -> Notification:
         request, until = self._request, self._case.ceremony.until
-        asks = f"{self._requester()} wants to release {self._name} as an emergency, without the full quorum."
+        asks = f"{self._requester()} wants to release {self._name} by break-glass, without the full quorum."
         lapses = (f"It would count until {time_text(until)}, unless it is ratified.",) if until else ()
         return Notification(
             kind=kind,

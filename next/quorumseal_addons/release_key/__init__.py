@@ -2,6 +2,7 @@
 """A release key signs what a whole quorum approved, for tools that know one key and no quorum.
 
 ``signatures`` says what is signed, in the formats of ``openpgp``, ``openssh`` and ``attestations``;
-``permission`` says when.  ``delivery`` is the coordinator's side: it asks the key's ``machine``, and
-neither trusts the other.
+``permission`` says when.  The coordinator's ``service`` sees to the ``delivery``: it puts ``questions`` to
+the key's ``machine``, which answers by ``sign_command``, and neither trusts the other.  ``create_command``
+makes a key, and ends with the ``consumer_lines``.  ``shares`` is a key that no one machine has.
 """

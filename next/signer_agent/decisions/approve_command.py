@@ -71,7 +71,7 @@ def _approve(
     request, subject = case.request, subject_words(case.request)
     approved = approved_roles(agent, request)
     if approved and consent.roles <= approved and (case.ending is None or case.is_committed):
-        return desk.conclude(release, f"You have already approved {subject}.")
+        return desk.finish(release, f"You have already approved {subject}.")
     desk.check_open(case)
     draft = draft_approval(agent, request, consent)
     check_may_approve(agent, draft, request)
@@ -90,4 +90,4 @@ def _approve(
 
     sign_approval(agent, draft, review, why)
     forget_shown(desk, request)
-    return desk.conclude(release, f"You approved {subject}{despite}.", {"findings": plain(review.findings)})
+    return desk.finish(release, f"You approved {subject}{despite}.", {"findings": plain(review.findings)})

@@ -89,7 +89,7 @@ class Desk:
     def record(self, release: Release) -> Record:
         return self.agent.record(*release)
 
-    def conclude(self, release: Release, done: str, more: Mapping[str, object] | None = None) -> int:
+    def finish(self, release: Release, done: str, more: Mapping[str, object] | None = None) -> int:
         """Say what was signed, and how the release stands now."""
         is_known = bool(cases_of(self.agent.history, *release))
         record = self.record(release) if is_known else None

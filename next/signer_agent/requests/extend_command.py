@@ -40,4 +40,4 @@ def run(arguments: Namespace) -> int:
         desk.screen.line(f"Move it to {later}?")
         confirm(yes=arguments.yes)
         sign_and_send(desk.agent, draft)
-        return desk.conclude(arguments.release, f"You moved the deadline to {later}.")
+        return desk.finish(arguments.release, f"You moved the deadline to {later}.")

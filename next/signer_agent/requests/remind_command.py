@@ -31,4 +31,4 @@ def run(arguments: Namespace) -> int:
         desk.check_open(case)
         # It says nothing but "please decide", so there is nothing to show first.
         sign_and_send(desk.agent, Reminder(signer=desk.name, signed_at=now(), request=case.request.digest))
-        return desk.conclude(arguments.release, f"You signed a reminder of {subject_words(case.request)}.")
+        return desk.finish(arguments.release, f"You signed a reminder of {subject_words(case.request)}.")

@@ -38,11 +38,11 @@ def run(arguments: Namespace) -> int:
             {each.text for each in case.declarations(Report) if each.signer == desk.name}
         )
         if any(each.content == text.content for each in own.values()):
-            return desk.conclude(release, f"You have already reported that on {release}.")
+            return desk.finish(release, f"You have already reported that on {release}.")
         draft = Report(signer=desk.name, signed_at=now(), request=case.request.digest, text=text.digest)
         check_draft(desk.agent, draft)
         desk.screen.line(f"Report this on the break-glass of {release}?")
         desk.screen.quote(arguments.why)
         confirm(yes=arguments.yes)
         sign_and_send(desk.agent, draft, [text])
-        return desk.conclude(release, f"You reported on the break-glass of {release}.")
+        return desk.finish(release, f"You reported on the break-glass of {release}.")

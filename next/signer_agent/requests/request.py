@@ -61,7 +61,7 @@ def ask_for(desk: Desk, wish: Wish, files: Files, consent: Consent, folder: str,
                 agent.send(kept.envelope, ())
     approves = not only_ask and counts_as_requester(agent, request) and not approved_roles(agent, request)
     if earlier is not None and not approves:
-        return desk.conclude(
+        return desk.finish(
             wish.release, f"You have already asked for {subject}.", {"request": request.digest}
         )
 
@@ -72,7 +72,7 @@ def ask_for(desk: Desk, wish: Wish, files: Files, consent: Consent, folder: str,
         desk.screen.line()
         confirm(yes=consent.yes)
         request = send_request(agent, draft)
-        return desk.conclude(wish.release, f"You asked for {subject}.", {"request": request.digest})
+        return desk.finish(wish.release, f"You asked for {subject}.", {"request": request.digest})
 
     approval = state_checks(desk, draft_approval(agent, request, consent), review, consent)
     despite = despite_words(review.warnings)
@@ -83,7 +83,7 @@ def ask_for(desk: Desk, wish: Wish, files: Files, consent: Consent, folder: str,
     request = earlier or send_request(agent, draft)
     approval, review = replace(approval, request=request.digest), replace(review, request=request)
     sign_approval(agent, approval, review, why if review.warnings else None)
-    return desk.conclude(
+    return desk.finish(
         wish.release, f"You asked for {subject}, and approved it{despite}.", {"request": request.digest}
     )
 

@@ -25,7 +25,7 @@ def reject(desk: Desk, case: Case, why: str | None, *, yes: bool) -> int:
         isinstance(each.decision, Rejection) and each.decision.signer == desk.name
         for each in case.ceremony.decisions
     ):
-        return desk.conclude(release, f"You have already {did} {subject}.")
+        return desk.finish(release, f"You have already {did} {subject}.")
     desk.check_open(case)
     reason = attach_text(why)
     notes = DecisionNotes(reason=reason.digest if reason else None)
@@ -49,4 +49,4 @@ def reject(desk: Desk, case: Case, why: str | None, *, yes: bool) -> int:
     confirm(yes=yes)
     sign_and_send(agent, draft, [*filter(None, [reason])])
     forget_shown(desk, request)
-    return desk.conclude(release, f"You {did} {subject}.")
+    return desk.finish(release, f"You {did} {subject}.")

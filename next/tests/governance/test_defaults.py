@@ -137,7 +137,7 @@ def test_a_policy_is_described_whole() -> None:
         ),
         ("deadline", "3 business days (Mon-Fri 09:00-17:00 UTC, except 2027-05-01); 2 extensions"),
         ("invited", "engineering, then security"),
-        ("emergencies", "3 a quarter; 10 minutes to veto; 3 days to report"),
+        ("break-glasses", "3 a quarter; 10 minutes to veto; 3 days to report"),
         ("drill", "one person has all the keys, so verify refuses its releases"),
         (
             "witnesses",
