@@ -157,3 +157,25 @@ def test_keys_are_listed_with_their_owners() -> None:
     )
     assert described["machine"] == f"ci (managers) {key_text(key('ci'))} {key_text(key('ci/witness'))}"
     assert described["release key"] == f"{key_text(key('seal'))} signs widget for other tools"
+
+
+def test_a_source_is_said_and_weakens_only_when_it_goes() -> None:
+    sourced = first_proposal(f'{FILE}\n[sources]\nwidget = "github.com/acme/widget"').policy
+    said = "widget is built from github.com/acme/widget"
+    assert ("source", said) in describe(ROOT, sourced)
+    for old, new, mark in (POLICY, sourced, "·"), (sourced, POLICY, "!"):
+        (line,) = lines(old, new)
+        assert line.startswith(mark)
+        assert said in line
+
+
+def test_what_no_policy_file_can_say_is_marked() -> None:
+    said = lines(POLICY, POLICY, replace(ROOT, notes={"hidden": 1}))
+    assert "! besides: something changes that no policy.toml can say" in said
+
+
+def test_a_span_is_said_in_plain_or_in_business_time() -> None:
+    plain = first_proposal(FILE.replace("[terms]", '[terms]\ndeadline = "5d"')).policy
+    (line,) = lines(POLICY, plain)
+    assert "5 days" in line
+    assert "3 business days" in line

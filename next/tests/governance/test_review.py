@@ -7,7 +7,7 @@ from quorumseal.governance.description import list_keys
 from quorumseal.governance.founding import draft_log_change
 from quorumseal.governance.policy_file import read_plan
 from quorumseal.governance.review import ProposalReview, awaited_text, review_change
-from quorumseal.governance.words import code_of, fingerprint
+from quorumseal.governance.words import code_of, code_of_log, fingerprint
 from quorumseal.rules.proposals import Proposal
 from quorumseal.value import replace
 from tests.governance.acme import FILE, GovernedOffice, enrolment, refusal_of, with_policy
@@ -138,3 +138,12 @@ def test_a_key_that_is_listed_no_more_is_revoked_by_its_owners_name_and_its_usua
     assert named in [each.text for each in review(office, office.wish(revoke=names("dan"))).differences]
     office.grant(revoke=names("dan"))
     assert ("revoked", named) in list_keys(office.state.policy, set(), office.memory.owners)
+
+
+def test_the_code_of_a_log_tells_its_size_and_differs_between_two_histories() -> None:
+    one, other = GovernedOffice(), GovernedOffice()
+    one.grant(renew=True)
+    other.grant(renew_root=True)
+    sizes, codes = zip(*(code_of_log(each.state).split(": ") for each in (one, other)), strict=True)
+    assert sizes == (str(one.state.size),) * 2
+    assert codes[0] != codes[1]

@@ -43,6 +43,13 @@ def test_a_key_fits_its_own_scheme_only(label: Scheme, kind: Scheme) -> None:
         PublicKey(label, spki)
 
 
+@for_each_row("scheme", list(KEYS))
+def test_a_key_is_spelled_as_openssh_spells_it(scheme: Scheme) -> None:
+    public = KEYS[scheme].public
+    theirs = load_der_public_key(public.spki).public_bytes(Encoding.OpenSSH, PublicFormat.OpenSSH)
+    assert public.ssh_line == theirs.decode()
+
+
 @for_each_row(("verifying", "signing"), list(product(PLAIN_SCHEMES, repeat=2)))
 def test_a_signature_verifies_under_its_own_key_only(verifying: Scheme, signing: Scheme) -> None:
     signature = KEYS[signing].sign(b"message")
