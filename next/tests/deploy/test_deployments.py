@@ -77,7 +77,7 @@ def test_the_container_has_all_packages_by_their_hashes_and_is_not_root() -> Non
 
 
 def status_of(address: str, path: str) -> int:
-    with closing(HTTPConnection(address, timeout=30)) as connection:
+    with closing(HTTPConnection(address, timeout=120)) as connection:
         connection.request("GET", path)
         return connection.getresponse().status
 

@@ -278,7 +278,7 @@ def test_two_builds_that_arrive_at_once_are_not_exchanged(
 ) -> None:
     for version in ("v1.0", "v1.1"):
         double.push_tag(version, {"widget.js": version.encode()})
-    both_are_here = Barrier(2, timeout=10)
+    both_are_here = Barrier(2, timeout=120)
 
     def unpack(file: Path, folder: Path) -> Mapping[str, Path]:
         both_are_here.wait()

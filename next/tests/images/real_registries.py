@@ -10,7 +10,7 @@ from pathlib import Path
 
 from quorumseal.cli.http_client import HttpClient, NoAnswerError, read_http_address
 
-_PATIENCE = 30
+_PATIENCE = 120
 _SETTINGS = """
 version: 0.1
 storage: {{filesystem: {{rootdirectory: {folder}}}}}

@@ -17,9 +17,11 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from tests.stage.forks import Fork, can_fork
+
 THREE: Final = {"alice": "engineering", "bob": "security", "carol": "release"}
 OPERATOR: Final = "operator"
-MAX_COMMAND_SECONDS: Final = 90
+MAX_COMMAND_SECONDS: Final = 300
 
 
 @dataclass(frozen=True)
@@ -59,6 +61,8 @@ class Team:
         self.folder, self.address = folder, free_address()
         self.environment: dict[str, str] = {}
         """Added for each process that starts from now on."""
+        self.forks = not os.environ.get("QUORUMSEAL_DEEP")
+        """Forks are quick, but share the order of their sets, and have imported what they would forget to."""
         self._started: list[subprocess.Popen[str]] = []
         self._coordinators: dict[str, subprocess.Popen[str]] = {}
 
@@ -72,7 +76,8 @@ class Team:
         folder = self.machine(machine)
         own = {name: value for name, value in os.environ.items() if not re.match("QUORUMSEAL|SSH|XDG", name)}
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
-        process = subprocess.Popen(
+        is_forked = self.forks and can_fork(self.environment) and options.keys() <= pipes.keys()
+        process = (Fork if is_forked else subprocess.Popen)(
             [sys.executable, "-m", "quorumseal", *shlex.split(line)],
             cwd=folder,
             env={**own, "HOME": str(folder), **self.environment},

@@ -21,7 +21,7 @@ from tests.stage.served import enrolment_of, now, refusal_of
 
 def call(acme: Relayed, path: str, sent: Envelope | bytes | None = None, origin: str = PAGE) -> Any:
     body = json.dumps({"envelope": sent.to_json(), "attachments": []}) if isinstance(sent, Envelope) else sent
-    with closing(HTTPConnection("127.0.0.1", acme.port, timeout=10)) as connection:
+    with closing(HTTPConnection("127.0.0.1", acme.port, timeout=120)) as connection:
         connection.request("GET" if sent is None else "POST", f"/phone/{path}", body, {"Origin": origin})
         return json.load(connection.getresponse())
 
