@@ -13,6 +13,8 @@ from hypothesis import HealthCheck, settings
 from tests.stage.team import Team, gather
 
 DEEP = bool(os.environ.get("QUORUMSEAL_DEEP"))
+PURE = ("kernel", "proofs", "rules", "record", "governance")
+"""``scripts/check`` runs the tests of each under coverage, so ``.ci/run`` need not run them again."""
 
 # Started in the background, this process ignores interrupts, and so would every program that it starts.
 signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -74,6 +76,12 @@ def team(tmp_path: Path) -> Iterator[Team]:
     (tmp_path / "team").mkdir()
     with gather(tmp_path / "team") as gathered:
         yield gathered
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    folder = item.path.relative_to(Path(__file__).parent).parts[0]
+    if folder in PURE and item.get_closest_marker("exploration") is None:
+        item.add_marker("covered")
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

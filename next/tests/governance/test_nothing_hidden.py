@@ -23,7 +23,7 @@ from tests.governance.acme import GovernedOffice, first_proposal, with_policy
 from tests.stage.documents import START, names
 from tests.stage.keys import key
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.exploration]
 
 _ALIKE = ("bob", "carol", "dan", "pat", "rita", "acme/bob", "acme/carol", "acme/dan", "acme/rita")
 """Mutants of alice and of ci stand for theirs."""

@@ -47,6 +47,7 @@ def act(office: Office, chance: Random) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.exploration
 @for_each_row("seed", range(2))
 def test_nothing_is_left_undone_and_no_version_stands_with_two_sets_of_bytes(seed: int) -> None:
     office, chance = Office(), Random(seed)

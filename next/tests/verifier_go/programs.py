@@ -26,7 +26,8 @@ def run(*words: str | Path, **environment: str) -> str:
     done = subprocess.run(
         words,
         cwd=PROJECT / "verifier_go",
-        env={**os.environ, "CGO_ENABLED": "0", **environment},
+        # As in the build, or Go would compile its library once more.
+        env={**os.environ, "CGO_ENABLED": "0", "GOFLAGS": "-trimpath", **environment},
         capture_output=True,
         text=True,
         check=False,
