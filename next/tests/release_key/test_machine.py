@@ -138,7 +138,7 @@ def test_a_former_quorum_gets_signatures_until_the_machine_has_seen_the_next_pol
     """A limit, which the manual names."""
     fork = Office(release_keys=listing(), rules=RULES)
     asked = fork.release("6.6", by="alice dan")
-    forged = Question(bundle=fork.bundle(asked), status=fork.status_file())
+    forged = MachineQuestion(bundle=fork.bundle(asked), status=fork.status_file())
     changing(signers=WITHOUT_DAN, revoked_keys=revoked_keys("dan"))(keeper.office)
     assert keeper.sign(forged)
     assert keeper.files(keeper.office.release())
