@@ -62,7 +62,7 @@ def _origin() -> socket.socket:
     with theirs:
         program = [sys.executable, "-P", __file__]
         environment = {name: each for name, each in os.environ.items() if name.startswith(_READ_AT_START)}
-        process = subprocess.Popen(program, stdin=theirs, stdout=subprocess.DEVNULL, env=environment)
+        process = subprocess.Popen(program, stdin=theirs.fileno(), stdout=subprocess.DEVNULL, env=environment)
     atexit.register(process.wait)
     atexit.register(ours.close)
     return ours
