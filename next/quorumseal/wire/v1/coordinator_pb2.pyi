@@ -945,6 +945,8 @@ class Record(_message.Message):
         ENDING_FIELD_NUMBER: _builtins.int
         ENDED_BY_FIELD_NUMBER: _builtins.int
         SEATS_FIELD_NUMBER: _builtins.int
+        ASKED_AT_FIELD_NUMBER: _builtins.int
+        ENDED_AT_FIELD_NUMBER: _builtins.int
         digest: _builtins.str
         action: _builtins.str
         """release, revoke, break-glass or hold."""
@@ -958,6 +960,9 @@ class Record(_message.Message):
         commits_at: _builtins.str
         """The end of its veto window, once that runs."""
         ending: _builtins.str
+        asked_at: _builtins.str
+        ended_at: _builtins.str
+        """Once the log says that it has ended."""
         @_builtins.property
         def files(self) -> _containers.RepeatedCompositeFieldContainer[Global___Record.File]: ...
         @_builtins.property
@@ -986,15 +991,19 @@ class Record(_message.Message):
             ending: _builtins.str | None = ...,
             ended_by: _abc.Iterable[_builtins.str] | None = ...,
             seats: _abc.Iterable[Global___Record.Role] | None = ...,
+            asked_at: _builtins.str = ...,
+            ended_at: _builtins.str | None = ...,
         ) -> None: ...
-        _HasFieldArgType: _TypeAlias = _typing.Literal["_by_machine", b"_by_machine", "_commits_at", b"_commits_at", "_ending", b"_ending", "_reason", b"_reason", "by_machine", b"by_machine", "commits_at", b"commits_at", "ending", b"ending", "reason", b"reason"]  # noqa: Y015
+        _HasFieldArgType: _TypeAlias = _typing.Literal["_by_machine", b"_by_machine", "_commits_at", b"_commits_at", "_ended_at", b"_ended_at", "_ending", b"_ending", "_reason", b"_reason", "by_machine", b"by_machine", "commits_at", b"commits_at", "ended_at", b"ended_at", "ending", b"ending", "reason", b"reason"]  # noqa: Y015
         def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-        _ClearFieldArgType: _TypeAlias = _typing.Literal["_by_machine", b"_by_machine", "_commits_at", b"_commits_at", "_ending", b"_ending", "_reason", b"_reason", "action", b"action", "by_machine", b"by_machine", "commits_at", b"commits_at", "deadline", b"deadline", "digest", b"digest", "ended_by", b"ended_by", "ending", b"ending", "files", b"files", "is_open", b"is_open", "lifts", b"lifts", "ratifies", b"ratifies", "reason", b"reason", "requester", b"requester", "seats", b"seats", "waivers", b"waivers"]  # noqa: Y015
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["_by_machine", b"_by_machine", "_commits_at", b"_commits_at", "_ended_at", b"_ended_at", "_ending", b"_ending", "_reason", b"_reason", "action", b"action", "asked_at", b"asked_at", "by_machine", b"by_machine", "commits_at", b"commits_at", "deadline", b"deadline", "digest", b"digest", "ended_at", b"ended_at", "ended_by", b"ended_by", "ending", b"ending", "files", b"files", "is_open", b"is_open", "lifts", b"lifts", "ratifies", b"ratifies", "reason", b"reason", "requester", b"requester", "seats", b"seats", "waivers", b"waivers"]  # noqa: Y015
         def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
         _WhichOneofReturnType__by_machine: _TypeAlias = _typing.Literal["by_machine"]  # noqa: Y015
         _WhichOneofArgType__by_machine: _TypeAlias = _typing.Literal["_by_machine", b"_by_machine"]  # noqa: Y015
         _WhichOneofReturnType__commits_at: _TypeAlias = _typing.Literal["commits_at"]  # noqa: Y015
         _WhichOneofArgType__commits_at: _TypeAlias = _typing.Literal["_commits_at", b"_commits_at"]  # noqa: Y015
+        _WhichOneofReturnType__ended_at: _TypeAlias = _typing.Literal["ended_at"]  # noqa: Y015
+        _WhichOneofArgType__ended_at: _TypeAlias = _typing.Literal["_ended_at", b"_ended_at"]  # noqa: Y015
         _WhichOneofReturnType__ending: _TypeAlias = _typing.Literal["ending"]  # noqa: Y015
         _WhichOneofArgType__ending: _TypeAlias = _typing.Literal["_ending", b"_ending"]  # noqa: Y015
         _WhichOneofReturnType__reason: _TypeAlias = _typing.Literal["reason"]  # noqa: Y015
@@ -1003,6 +1012,8 @@ class Record(_message.Message):
         def WhichOneof(self, oneof_group: _WhichOneofArgType__by_machine) -> _WhichOneofReturnType__by_machine | None: ...
         @_typing.overload
         def WhichOneof(self, oneof_group: _WhichOneofArgType__commits_at) -> _WhichOneofReturnType__commits_at | None: ...
+        @_typing.overload
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__ended_at) -> _WhichOneofReturnType__ended_at | None: ...
         @_typing.overload
         def WhichOneof(self, oneof_group: _WhichOneofArgType__ending) -> _WhichOneofReturnType__ending | None: ...
         @_typing.overload
@@ -1177,19 +1188,25 @@ class Record(_message.Message):
 
         NAME_FIELD_NUMBER: _builtins.int
         DIGEST_FIELD_NUMBER: _builtins.int
+        URI_FIELD_NUMBER: _builtins.int
         name: _builtins.str
         digest: _builtins.str
+        uri: _builtins.str
+        """Where an image is; its platforms have the same."""
         def __init__(
             self,
             *,
             name: _builtins.str = ...,
             digest: _builtins.str = ...,
+            uri: _builtins.str | None = ...,
         ) -> None: ...
-        _HasFieldArgType: _TypeAlias = _Never  # noqa: Y015
+        _HasFieldArgType: _TypeAlias = _typing.Literal["_uri", b"_uri", "uri", b"uri"]  # noqa: Y015
         def HasField(self, field_name: _HasFieldArgType) -> _builtins.bool: ...
-        _ClearFieldArgType: _TypeAlias = _typing.Literal["digest", b"digest", "name", b"name"]  # noqa: Y015
+        _ClearFieldArgType: _TypeAlias = _typing.Literal["_uri", b"_uri", "digest", b"digest", "name", b"name", "uri", b"uri"]  # noqa: Y015
         def ClearField(self, field_name: _ClearFieldArgType) -> None: ...
-        def WhichOneof(self, oneof_group: _Never) -> None: ...
+        _WhichOneofReturnType__uri: _TypeAlias = _typing.Literal["uri"]  # noqa: Y015
+        _WhichOneofArgType__uri: _TypeAlias = _typing.Literal["_uri", b"_uri"]  # noqa: Y015
+        def WhichOneof(self, oneof_group: _WhichOneofArgType__uri) -> _WhichOneofReturnType__uri | None: ...
 
     @_typing.final
     class NextStep(_message.Message):
