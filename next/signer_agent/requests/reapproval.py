@@ -164,7 +164,7 @@ def _sign_rows(desk: Desk, rows: Sequence[Row], consent: Consent, *, nothing: st
             done.append(_sign_row(desk, row, consent))
     finally:
         progress(len(rows), len(rows))
-    return _conclude(desk, done)
+    return _finish(desk, done)
 
 
 def _sign_row(desk: Desk, row: Row, consent: Consent) -> Row:
@@ -212,7 +212,7 @@ def _draw_rows(desk: Desk, rows: Sequence[Row]) -> None:
         screen.line(f"{question[0].upper()}{question[1:]}?")
 
 
-def _conclude(desk: Desk, rows: Sequence[Row]) -> int:
+def _finish(desk: Desk, rows: Sequence[Row]) -> int:
     records = [desk.record(Release.of(each.request)) for each in rows]
     left = [each for each in rows if each.refusal is not None]
     is_done = all(each.is_asked for each in left)  # asking is all that ``start`` promises
