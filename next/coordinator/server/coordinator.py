@@ -21,10 +21,11 @@ from coordinator.server.monitor import Health, Monitor
 from coordinator.server.settings import POLICY_FILE, CoordinatorSettings, read_settings
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Writer
-from quorumseal.cli.table import COORDINATOR_SERVICES
+from quorumseal.cli.settings import require_known_tables
+from quorumseal.cli.table import COORDINATOR_SERVICES, COORDINATOR_TABLES
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.refusal import Refusal
-from quorumseal.seams.host import start_services
+from quorumseal.seams.host import reporting, start_services
 
 _SECONDS_FOR_A_SERVICE_TO_END: Final = 5
 _log = logging.getLogger(__name__)
@@ -73,6 +74,8 @@ class Coordinator:
         monitor = Monitor(self._settings, self.health, Metrics(self._readings).write)
         stopping.callback(monitor.close)
         self.monitored = monitor.address
+        with reporting(self.host, "settings"):
+            require_known_tables(self.host.settings_file, COORDINATOR_TABLES)
         stop_services = threading.Event()
         for thread in start_services(COORDINATOR_SERVICES, self.host, stop_services):
             stopping.callback(thread.join, _SECONDS_FOR_A_SERVICE_TO_END)

@@ -3,7 +3,7 @@
 
 import json
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
@@ -24,10 +24,20 @@ def reading_settings(file: Path, table: str | None = None) -> Iterator[Fields]:
         written = tomllib.loads(read_bytes(str(file), _MAX_SETTINGS_BYTES).decode())
         whole = json.loads(json.dumps(written, default=lambda _: None))  # no setting is a date
         own = {name: value for name, value in whole.items() if not isinstance(value, dict)}
-        fields = Fields(own if table is None else whole.get(table, {}))
+        fields = Fields(own) if table is None else Fields(whole.get(table, {}), table)
         yield fields
         fields.require_all_read()
     except (FormatError, tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
         detail = error.facts["detail"] if isinstance(error, FormatError) else error
         reason = f"{as_word(str(file))} has a mistake: {visible(str(detail))}"
         raise ExplainedError("usage.settings", reason, "Correct it, and run the command again.") from None
+
+
+def require_known_tables(file: Path, known: Collection[str]) -> None:
+    """Refuse a table that nobody reads: misspelt, it would leave its add-on off without a word."""
+    for name, value in tomllib.loads(read_bytes(str(file), _MAX_SETTINGS_BYTES).decode()).items():
+        if isinstance(value, dict) and name not in known:
+            reason = f"nothing reads the table [{visible(name)}] of {as_word(str(file))}"
+            raise ExplainedError(
+                "usage.settings", reason, f"Rename it, and restart. Known: {', '.join(known)}."
+            )

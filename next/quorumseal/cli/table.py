@@ -179,6 +179,8 @@ INSPECTORS: Final = _modules(lambda each: each.inspectors)
 INSPECTED_CHECKS: Final = frozenset(check for each in ADD_ONS.values() for check in each.checks)
 AGENT_SERVICES: Final = _modules(lambda each: each.agent_services)
 COORDINATOR_SERVICES: Final = _modules(lambda each: each.coordinator_services)
+COORDINATOR_TABLES: Final = tuple(sorted(name for name, each in ADD_ONS.items() if each.coordinator_services))
+"""In ``coordinator.toml``, an add-on's table has its name."""
 PASSKEY_INVITERS: Final = _modules(lambda each: each.passkey_inviters)
 IMAGE_READERS: Final = _modules(lambda each: each.image_readers)
 IMAGE_VERIFIERS: Final = _modules(lambda each: each.image_verifiers)

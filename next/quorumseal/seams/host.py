@@ -96,7 +96,8 @@ def reporting(host: Host, add_on: str, about: str = "") -> Iterator[None]:
             reason, next_step, command = f"{what} has failed", "The running log says more.", ""
         if host.report(add_on, about, ExplainedError(ADD_ON_FAILED, reason, next_step, command=command)):
             is_foreseen = isinstance(error, ExplainedError)
-            logging.getLogger(add_on).error("%s. %s", reason, next_step, exc_info=not is_foreseen)
+            advice = f"{next_step} {command}".rstrip()
+            logging.getLogger(add_on).error("%s. %s", reason, advice, exc_info=not is_foreseen)
     else:
         host.report(add_on, about, None)
 
@@ -105,8 +106,13 @@ def start_services(modules: Iterable[str], host: Host, stop: threading.Event) ->
     """Call ``serve(host, stop)`` of each module in a thread of its own."""
 
     def serve(module: str) -> None:
-        with reporting(host, module):
-            import_module(module).serve(host, stop)
+        name = module.removeprefix("quorumseal_addons.").partition(".")[0]
+        with reporting(host, f"the add-on {name}"):
+            try:
+                import_module(module).serve(host, stop)
+            except ExplainedError as error:
+                error.reason = f"it is off until a restart: {error.reason}"
+                raise
 
     threads = [threading.Thread(target=serve, args=(each,), name=each, daemon=True) for each in modules]
     for thread in threads:

@@ -20,7 +20,7 @@ from quorumseal.proofs.signatures.sigstore import BUNDLE
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.objects import Digest, JsonObject
-from quorumseal.refusal import BadSignatureError
+from quorumseal.refusal import BadSignatureError, quoted
 from quorumseal.rules.cases import Case
 from quorumseal.rules.images import RequestedImage, digest_text, images_in
 from quorumseal.rules.state import LogState
@@ -69,12 +69,20 @@ class _SignedImage(JsonObject):
     signatures: tuple[_SimpleSignature, ...]
 
 
+def _read_prefix(written: str) -> str:
+    try:
+        return read_reference(f"{written}/a").place.removesuffix("a")
+    except ExplainedError:
+        reason = f"{quoted(written)} under [images] names no registry"
+        raise ExplainedError("usage.settings", reason, "Write HOST or HOST/PATH, without https://.") from None
+
+
 class Registries:
     """The repositories that begin with some prefixes, such as ``registry.acme.example/team``."""
 
     def __init__(self, host: OutletHost, prefixes: Sequence[str]) -> None:
         self._host = host
-        self._prefixes = tuple(read_reference(f"{each}/a").place.removesuffix("a") for each in prefixes)
+        self._prefixes = tuple(map(_read_prefix, prefixes))
         self._writing = Lock()  # a registry without the referrers API loses entries if two write at once
         self._awaited: set[str] = set()
 

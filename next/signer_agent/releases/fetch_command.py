@@ -129,10 +129,10 @@ def _fetch_release(desk: Desk, release: Release, folder: str) -> None:
         desk.screen.say(*verdict)
     if beside:
         desk.screen.say(Mark.FACT, f"For other tools to check: {names_text([*map(as_word, beside)])}.")
+    desk.screen.add(f"Give {'these' if beside else 'both'} to consumers, beside the files.")
     for each in published.undelivered:
         why = visible(each.trouble) if each.trouble else f"{each.add_on} for {release}: it takes longer"
         desk.screen.say(Mark.WARNING, f"Not delivered yet: {why}. Fetch again, or tell the operator.")
-    desk.screen.add(f"Give {'these' if beside else 'both'} to consumers, beside the files.")
     desk.screen.line()
     desk.screen.command("Check as they will:" if has_files else "With the files beside them, check:", command)
 

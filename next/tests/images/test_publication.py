@@ -3,9 +3,11 @@
 
 import json
 from base64 import b64encode
+from unittest.mock import Mock
 
 import pytest
 
+from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.policy import Action, ReleaseKey
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.sigstore import BUNDLE
@@ -14,6 +16,7 @@ from quorumseal.rules.images import digest_text, images_in
 from quorumseal.seams.deliveries import Delivered, keep_delivered
 from quorumseal_addons.images import publication
 from quorumseal_addons.images.attachments import fetch_attachments
+from quorumseal_addons.images.publication import Registries
 from quorumseal_addons.images.verification import BUNDLE_TYPE
 from tests.images.site import Site
 from tests.images.small_registry import Reply
@@ -114,3 +117,8 @@ def test_signatures_follow_when_the_listed_key_has_made_them_and_go_with_it(
     assert (site.work(), attached(site, asked)) == ([], (1, 3, 2, 1))
     list_keys()
     assert (site.work(), attached(site, asked)) == ([], (1, 2, 2, 0))
+
+
+def test_a_registry_that_is_written_as_a_url_is_quoted_as_it_was_written() -> None:
+    with pytest.raises(ExplainedError, match=r"'https://r\.example' under \[images\] names no registry"):
+        Registries(Mock(), ["https://r.example"])

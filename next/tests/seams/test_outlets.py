@@ -5,13 +5,16 @@ import sys
 import threading
 from pathlib import Path
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
 from coordinator.publication.publisher import Publisher
 from coordinator.server.host import CoordinatorHost
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.cli.settings import reading_settings, require_known_tables
 from quorumseal.rules.history import Logged
-from quorumseal.seams.host import start_services
+from quorumseal.seams.host import reporting, start_services
 from quorumseal.seams.outlets import OutletHost, follow
 from tests.stage.served import Served
 
@@ -53,4 +56,34 @@ def test_a_service_that_is_missing_or_crashes_stops_no_other(
         for thread in start_services(["missing", "crashing", "honest"], host_of(served), stop):
             thread.join()
     assert stop.is_set()
-    assert {each.name for each in caplog.records if each.exc_info} == {"missing", "crashing"}
+    assert {each.name for each in caplog.records if each.exc_info} == {
+        "the add-on missing",
+        "the add-on crashing",
+    }
+
+
+def test_the_running_log_has_the_command_that_mends_a_trouble(caplog: pytest.LogCaptureFixture) -> None:
+    with reporting(Mock(), "signatures"):
+        raise ExplainedError("add_on.holders", "bob sleeps", "Holders run:", command="quorumseal agent run")
+    assert caplog.messages == ["signatures: bob sleeps. Holders run: quorumseal agent run"]
+
+
+def test_a_wrong_setting_names_its_table_and_says_that_the_add_on_is_off(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    def serve(*_: object) -> None:
+        with reading_settings(file, "clock") as fields:
+            fields.text("url")
+
+    (file := tmp_path / "coordinator.toml").write_text("[clock]\nurl = 1")
+    monkeypatch.setitem(sys.modules, "quorumseal_addons.clock.service", SimpleNamespace(serve=serve))
+    start_services(["quorumseal_addons.clock.service"], Mock(), threading.Event())[0].join()
+    assert caplog.messages[0].startswith("the add-on clock: it is off until a restart: ")
+    assert "clock.url" in caplog.messages[0]
+
+
+def test_a_misspelt_table_is_not_passed_over(tmp_path: Path) -> None:
+    (file := tmp_path / "coordinator.toml").write_text('listen = ""\n[pages]\n[timestamp]')
+    require_known_tables(file, ["pages", "timestamp"])
+    with pytest.raises(ExplainedError, match=r"nothing reads the table \[timestamp\]"):
+        require_known_tables(file, ["pages", "timestamps"])
