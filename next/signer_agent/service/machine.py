@@ -88,7 +88,9 @@ def _approve(agent: Agent, case: Case) -> None:
     draft = draft_approval(agent, request, _PLAIN_CONSENT)
     check_may_approve(agent, draft, request)
     # Neither the present folder nor a download: the requester's own copy always matches.
-    files = Files(hashed=tuple(find_artifacts(request, (), [str(agent.settings.artifacts)], no_progress)))
+    # Nor the folder of all builds: the requester chooses the names, and could name another release's file.
+    built = f"{agent.settings.artifacts}/{request.product}@{request.version}"
+    files = Files(hashed=tuple(find_artifacts(request, (), [built], no_progress)))
     check_approvable(files, "")
     with private_folder() as folder:
         review = review_request(agent, request, files, read_evidence(agent, case), folder)

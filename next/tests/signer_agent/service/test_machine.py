@@ -12,7 +12,7 @@ from quorumseal.value import replace
 from signer_agent.service import machine
 from signer_agent.service.machine import MatchingMachine
 from tests.stage.agents import Laptops, open_laptops
-from tests.stage.documents import ARTIFACT, GOOD, names, need, rule, signer
+from tests.stage.documents import ARTIFACT, GOOD, names, need, rule, signer, subject
 from tests.stage.office import ASKERS, POLICY, QUORUM, Office
 
 BUILT = (need("engineering"), need("builders"))
@@ -25,6 +25,7 @@ def approves(
     builds: tuple[bytes | None, ...] = (GOOD,),
     is_machine: bool = True,
     checks: str = "",
+    built_in: str = "widget@1.0",
 ) -> bool:
     """Whether the signer ci approves, after one look at each of its builds."""
     rules = (
@@ -45,7 +46,8 @@ def approves(
         approver = MatchingMachine(Screen(StringIO()))
         for build in builds:
             if build is not None:
-                (home.folder / ARTIFACT).write_bytes(build)
+                (home.folder / built_in).mkdir(exist_ok=True)
+                (home.folder / built_in / ARTIFACT).write_bytes(build)
             approver.approve_matching(laptops.synced("ci"))
         return has_decided(laptops, asked)
 
@@ -79,6 +81,13 @@ def test_a_machine_approves_only_the_bytes_in_its_own_folder(
     monkeypatch.chdir(tmp_path)
     (tmp_path / ARTIFACT).write_bytes(GOOD)
     assert approves(tmp_path, release, builds=builds) == is_approved
+
+
+@pytest.mark.parametrize("built_in", ["widget@0.9", "gadget@1.0", ""])
+def test_a_machine_takes_no_build_of_another_version_or_product(tmp_path: Path, built_in: str) -> None:
+    """The requester chooses the names, and to a consumer ``gadget@1.0/NAME`` is called ``NAME``."""
+    artifacts = (subject(str(Path(built_in, ARTIFACT)), GOOD),)
+    assert not approves(tmp_path, lambda office: office.ask("bob", artifacts=artifacts), built_in=built_in)
 
 
 @pytest.mark.parametrize(
