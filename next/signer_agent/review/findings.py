@@ -90,12 +90,14 @@ def _find_rejections(case: Case) -> Iterator[Finding]:
 
 def find_colleagues_warnings(case: Case, attached: Attached, own: Iterable[Finding]) -> Iterator[Finding]:
     """Yield one finding for all that only others saw: a script must not sign past their words."""
-    known = {COLLEAGUE_WARNED, *(each.code for each in own if each.is_warning)}
+    known = {(each.code, mark) for each in own if each.is_warning for mark in (each.mark, Mark.WARNING)}
     theirs = [
         (each.decision.signer, finding)
         for each in case.ceremony.decisions
         for finding in attached.findings(each.decision)
-        if finding.is_warning and finding.code not in known
+        if finding.is_warning
+        and finding.code != COLLEAGUE_WARNED
+        and (finding.code, finding.mark) not in known
     ]
     if unknown := sorted({name for name, finding in theirs if finding is MISSING_FINDINGS}):
         yield _alarm(MISSING_FINDINGS.code, f"What {names_text(unknown)} found is erased, or withheld")

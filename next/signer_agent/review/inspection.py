@@ -75,10 +75,11 @@ def _gather_baseline(
     places = {os.path.dirname(each.path): None for each in own if not each.is_downloaded}
     found = []
     for place in (*places, *usual_folders(agent.settings)):  # the new file may have the old one's name
-        hashed = find_artifacts(
-            replace(last, artifacts=tuple(wanted)), (), [place], progress_meter("Hashing")
-        )
-        found += [each for each in hashed if each.matches]
+        with suppress(ExplainedError):  # a link under the old name must not end the look into the new file
+            hashed = find_artifacts(
+                replace(last, artifacts=tuple(wanted)), (), [place], progress_meter("Hashing")
+            )
+            found += [each for each in hashed if each.matches]
         wanted = [each for each in wanted if each not in {file.artifact for file in found}]
     if wanted:
         found += _download(

@@ -56,6 +56,13 @@ def test_the_release_before_is_found_here_then_remembered_and_vouches_until_it_i
     assert warnings_of(people) == {"install-script"}
 
 
+def test_a_link_in_the_place_of_the_release_before_switches_no_alarm_off(people: People) -> None:
+    people.office.release(artifacts=(subject("widget-1.0.tgz", package("1.0")),))
+    ask_for_next(people)
+    (people.folder / "widget-1.0.tgz").symlink_to("widget-1.1.tgz")
+    assert warnings_of(people) == {"install-script", "baseline-missing"}
+
+
 def test_a_break_glass_vouches_for_nothing(people: People) -> None:
     people.build(OLD, "widget-1.0.tgz")
     people.office.release(action="break-glass", artifacts=(subject("widget-1.0.tgz", OLD),))

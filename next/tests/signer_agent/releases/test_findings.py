@@ -3,8 +3,12 @@
 
 import pytest
 
+from quorumseal.record.attached import Attached
+from quorumseal.record.findings import Finding, write_findings
+from quorumseal.record.marks import Mark
 from quorumseal.rules.notes import Evidence, RequestNotes
-from signer_agent.review.findings import find_odd_names, find_odd_version
+from quorumseal.value import replace
+from signer_agent.review.findings import find_colleagues_warnings, find_odd_names, find_odd_version
 from signer_agent.signing.statements import attach
 from tests.stage.documents import ARTIFACT, DAY, HOUR, rule, subject
 from tests.stage.office import ASKERS, POLICY, QUORUM
@@ -87,3 +91,13 @@ def test_bytes_that_were_stopped_do_not_come_back_unsaid_under_another_version(p
     assert (
         found(people, "2.1") == "alarm:lift-unknown alarm:stopped warning:held-before warning:files-missing"
     )
+
+
+def test_an_own_warning_does_not_stand_for_a_colleagues_alarm_with_the_same_code(people: People) -> None:
+    """Without the release before, another registry is only a warning; with it, an alarm."""
+    alarm = Finding(code="other-registry", mark=Mark.ALARM, says="Another registry")
+    asked, signed = people.office.ask(), attach(write_findings([alarm]))
+    case = people.office.case(people.office.approve(asked, "alice", notes={"findings": signed.digest}))
+    attached = Attached({signed.digest: signed})
+    for own, more in ((alarm, []), (replace(alarm, mark=Mark.WARNING), [Mark.ALARM])):
+        assert [each.mark for each in find_colleagues_warnings(case, attached, [own])] == more
