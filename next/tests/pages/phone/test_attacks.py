@@ -12,9 +12,9 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.findings import Finding, write_findings
 from quorumseal.record.marks import Mark
 from quorumseal.value import replace
-from tests.pages.phone.stage import CHANGED, FAILED, SCRIPT, Phone, Relayed
+from tests.pages.phone.stage import CHANGED, FAILED, SCRIPT, Phone, Relayed, attach
 from tests.stage.authenticators import PAGE
-from tests.stage.documents import approval, sign
+from tests.stage.documents import DAY, approval, request, sign, with_digest
 from tests.stage.keys import key
 from tests.stage.served import now
 
@@ -64,6 +64,30 @@ def test_another_request_or_policy_than_the_link_names_is_not_shown(acme: Relaye
         phone.lie(lambda said, change={name: lie}: said.update(change))  # type: ignore[misc] # binds it now
         assert (phone.open(asked), phone.buttons) == ("Nothing to sign here", [])
         assert f"another {name}" in phone.words
+
+
+def test_a_former_quorum_gets_no_approval_under_a_policy_that_has_expired(
+    acme: Relayed, phone: Phone
+) -> None:
+    """Those who left still have its keys, and would date the commit back."""
+    policy = with_digest(replace(acme.state.policy, expires=now() - DAY))
+    asked, found = request("rita", policy, now() - 2 * DAY), attach(write_findings([CHANGED]))
+    looks = (
+        approval(each, asked, now(), "engineering", notes={"findings": found.digest})
+        for each in ("alice", "bob")
+    )
+    said = {
+        "root": b64encode(write_payload(acme.state.root)).decode(),
+        "policy": b64encode(write_payload(policy)).decode(),
+        "request": sign(asked, "rita").to_json(),
+        "decisions": [each.to_json() for each in looks],
+        "attachments": {found.digest: b64encode(found.data).decode()},
+        "state": "open",
+    }
+    headers = {"access-control-allow-origin": PAGE}
+    phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
+    phone.open(asked)
+    assert (phone.buttons, "Its policy has expired" in phone.words) == (["Reject…"], True)
 
 
 @pytest.mark.parametrize("more", [b'"action":"hold",', b'"aaa":1,'])

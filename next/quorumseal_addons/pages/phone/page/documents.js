@@ -90,6 +90,8 @@ async function openTask(answer, digest, name) {
   const withheld = decisions.filter(each => !each.byPasskey && (each.findings === null || each.wrote === null))
   const flaws = [
     ...isSigned ? [] : ['A signature is false, or this browser is too old to check it'],
+    // The page knows no newer policy, and those who have left could date a commit back.
+    ...request.action == 'release' && new Date(policy.expires) <= new Date() ? ['Its policy has expired'] : [],
     ...why === null ? [`What ${request.signer} wrote is withheld or changed`] : [],
     ...withheld.length ? [`What ${inWords(namesOf(withheld))} found or wrote is withheld or changed`] : [],
   ]
