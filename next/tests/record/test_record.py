@@ -267,3 +267,12 @@ def test_a_text_is_bounded_and_said_to_be_missing_if_it_is_not_the_signed_one() 
     assert office.record().requests[0].reason == "é" * 3999 + "…"
     office.attachments[notes["reason"]] = Attachment.of(b"All is well", salt=bytes(16))
     assert office.record().requests[0].reason == MISSING_TEXT
+
+
+@for_each_row("action", ["hold", "revoke"])
+def test_a_release_is_stopped_once_it_is_held_or_revoked(action: str) -> None:
+    office = CarefulOffice()
+    office.release()
+    assert not office.record().is_stopped
+    office.release(action=action)
+    assert office.record().is_stopped

@@ -40,6 +40,8 @@ def agent(label: str) -> dict[str, Any]:
         ("erin agent code", "erin agent code", OK),
         ("- agent code", "agent code", OK),
         ("erin agent erin", "erin agent", OK),
+        ("erin/phone - code", "erin/phone code", OK),
+        ("erin - code", "erin code", "enrolment.signature"),
         ("alice agent code", "agent code", "enrolment.signature"),
         ("alice agent code", "thief agent code", "enrolment.signature"),
         ("erin agent code", "erin agent code thief", "enrolment.signature"),
@@ -54,7 +56,7 @@ def test_all_keys_of_an_enrolment_sign_it(keys: str, by: str, expected: str) -> 
         organisation="acme",
         name="erin",
         key=None if own == "-" else key(own),
-        agent_key=key(agents),
+        agent_key=None if agents == "-" else key(agents),
         voucher=key(voucher),
     )
     assert answer(open_enrolment, sign(enrolment, by)) == expected

@@ -12,7 +12,7 @@ from quorumseal.kernel.ledger import Adoption
 from quorumseal.proofs.strict_json.values import read_instant
 from quorumseal.refusal import Refusal
 from quorumseal.rules import labels
-from quorumseal.rules.cases import Ending, cases_of, newest_releases
+from quorumseal.rules.cases import Ending, cases_of, load_case, newest_releases, resume_case
 from quorumseal.rules.history import MemoryStore
 from quorumseal.rules.notes import Block, Extension, Reminder
 from quorumseal.rules.policies import all_logs, all_policies, load_policy
@@ -193,3 +193,12 @@ def test_a_vetoed_request_does_not_open_again() -> None:
     assert attempt(office, office.force, "statement", sign(asked, "rita").to_json(), asked) == "log.ceremony"
     assert attempt(office, office.submit, sign(asked, "rita")) == OK
     assert not office.state.open
+
+
+def test_a_case_that_is_resumed_at_any_position_is_the_whole_one() -> None:
+    office = Office()
+    asked = office.release()
+    whole = load_case(office.store, asked.digest)
+    for position in range(whole.chain[0].position + 1, office.state.size + 1):
+        earlier = load_case(office.store, asked.digest, before=position)
+        assert resume_case(office.store, earlier, position) == whole
