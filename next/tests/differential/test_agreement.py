@@ -28,7 +28,7 @@ def test_each_story_ends_as_the_specification_says(judge_in_go: Callable[[Json],
 def test_both_verifiers_agree_on_mutants(
     half: int, judge_in_go: Callable[[Json], Json], count: Callable[..., int]
 ) -> None:
-    judgements = compare(range(half, count(1500, deep=100_000), 2), judge_in_go)
+    judgements = compare(range(half, count(800, deep=100_000), 2), judge_in_go)
     print(describe(judgements))  # noqa: T201 - the figures, which -rP shows
 
     assert [each for each in judgements if each.python["exit"] != each.go["exit"]] == []

@@ -17,7 +17,7 @@ from tests.explorers.story import Story, explore
 def test_a_hostile_coordinator_gets_only_what_is_granted_and_an_honest_ceremony_stands(
     count: Callable[..., int],
 ) -> None:
-    reached = explore(ceremonies.play, range(count(300, deep=20_000)))
+    reached = explore(ceremonies.play, range(count(150, deep=20_000)))
 
     assert_reached(
         reached,

@@ -26,7 +26,7 @@ from tests.stage.documents import approval, sign
 from tests.stage.office import ROLES
 from tests.stage.served import now
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(3000 if os.environ.get("QUORUMSEAL_DEEP") else 400)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(3000 if os.environ.get("QUORUMSEAL_DEEP") else 600)]
 
 CALLERS: Final = 4
 

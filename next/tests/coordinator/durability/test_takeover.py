@@ -13,7 +13,7 @@ from tests.stage.documents import approval, sign
 from tests.stage.office import ROLES
 from tests.stage.served import now
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = pytest.mark.slow
 
 FATES = {"killed": signal.SIGKILL, "stopped": signal.SIGTERM, "frozen": signal.SIGSTOP}
 

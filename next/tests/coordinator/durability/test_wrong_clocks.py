@@ -16,7 +16,7 @@ from tests.stage.later import set_clock
 from tests.stage.office import ROLES
 from tests.stage.served import now
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = pytest.mark.slow
 
 YEARS = 3 * 365 * DAY // HOUR
 

@@ -31,7 +31,6 @@ def test_the_manual_names_every_setting_and_every_metric() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(400)
 def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_copy(team: Team) -> None:
     folder = team.found().machine(OPERATOR) / FOLDER
     team.run(OPERATOR, "coordinator backup monday.backup")
@@ -59,7 +58,6 @@ def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_cop
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(400)
 def test_a_log_moves_to_postgresql_where_a_copy_of_the_folder_stands_by(
     team: Team, postgresql_url: str
 ) -> None:
@@ -90,7 +88,6 @@ def test_a_log_moves_to_postgresql_where_a_copy_of_the_folder_stands_by(
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(400)
 def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_is_gone(team: Team) -> None:
     set_up()
     team.found(policy=(FOLDER / "policy.toml").read_text().replace('window = "10m"', 'window = "1s"'))

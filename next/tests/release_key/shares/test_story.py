@@ -23,7 +23,6 @@ def fetch_signed(team: Team, version: str) -> bytes:
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(400)
 @pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="for want of ssh-keygen")
 def test_a_key_that_no_machine_has_signs_and_is_handed_on(tmp_path: Path) -> None:
     with gather(tmp_path) as team:

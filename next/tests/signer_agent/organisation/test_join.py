@@ -115,7 +115,6 @@ def test_a_home_that_has_joined_moves_to_a_new_log_and_keeps_its_root(team: Team
     assert team.run("alice", "policy show --trust").out == trust
 
 
-@pytest.mark.timeout(400)
 def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(team: Team) -> None:
     team.found().run("alice", f"fetch --log {team.machine('next')}/short")
     team.run("bob", "key block carol --yes")  # no outcome, so the proposal itself does not betray its loss

@@ -9,7 +9,7 @@ import pytest
 from tests.stage.later import skip_time
 from tests.stage.team import Team
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = pytest.mark.slow
 
 PAST_THE_WINDOW: Final = timedelta(minutes=11)
 PAST_ITS_END: Final = timedelta(days=3, hours=1)

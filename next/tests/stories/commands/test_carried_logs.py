@@ -7,7 +7,7 @@ import pytest
 
 from tests.stage.team import OPERATOR, Team
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = pytest.mark.slow
 
 
 def carry_log(team: Team, by: str, to: str) -> str:

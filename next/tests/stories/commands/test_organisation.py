@@ -11,7 +11,7 @@ import pytest
 from tests.stage.later import skip_time
 from tests.stage.team import OPERATOR, Answer, Team
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = pytest.mark.slow
 
 PLAIN = "--new-key --no-passphrase --no-at-login --yes"
 

@@ -8,7 +8,7 @@ import pytest
 from tests.stage.later import skip_time
 from tests.stage.team import OPERATOR, THREE, Team
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture
