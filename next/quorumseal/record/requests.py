@@ -96,6 +96,12 @@ class RequestRecord(Value):
     def awaits(self) -> tuple[str, ...]:
         return tuple(sorted({name for role in self.seats for name in role.awaits}))
 
+    def as_found(self, shared: SharedFinding) -> SharedFinding:
+        """A phone looks into no file: it signs that it was shown what others found."""
+        phones = {each.who for role in self.seats for each in role.signed if each.by_passkey}
+        finders = tuple(name for name in shared.signed_by if name not in phones)
+        return SharedFinding(finding=shared.finding, signed_by=finders or shared.signed_by)
+
     @property
     def missing(self) -> int:
         """How many seats are empty."""

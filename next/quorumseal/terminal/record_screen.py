@@ -37,7 +37,7 @@ def draw_record(screen: Screen, record: Record, viewer: Viewer, *, explain: bool
     shown = [each for each in record.requests if each.is_open or each is main]
     for request in shown:
         _draw_exceptions(screen, request)
-    draw_shared_findings(screen, record.findings, viewer.name)
+    draw_shared_findings(screen, map(main.as_found, record.findings), viewer.name)
     screen.line()
     draw_timeline(screen, record.timeline, whole=explain)
     for request in shown:
@@ -64,7 +64,7 @@ def draw_review(
     if asked.ratifies:
         _draw_reports(screen, record)
     # What others wrote comes first, so that no flood of it hides what this machine knows.
-    draw_shared_findings(screen, theirs, viewer.name)
+    draw_shared_findings(screen, map(asked.as_found, theirs), viewer.name)
     if own:
         screen.line()
         screen.line("Found on this machine")

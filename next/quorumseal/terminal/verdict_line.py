@@ -4,7 +4,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
-from quorumseal.kernel.policy import Action
+from quorumseal.kernel.policy import Action, Policy
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import NextStep, Record, RequestRecord, State, Task
 from quorumseal.rules.cases import Ending
@@ -108,7 +108,19 @@ def _waiting_words(record: Record, request: RequestRecord, viewer: Viewer) -> st
     left = f"ends {distance_text(request.deadline, at=record.as_of)}"
     if not request.awaits:
         return f"waits, but nobody is left who can approve; {left}"
-    return f"{awaited_text(request.awaits, request.missing, viewer, limit=4)}; {left}"
+    return f"{missing_text(request, viewer, limit=4)}; {left}"
+
+
+def missing_text(request: RequestRecord, viewer: Viewer, *, limit: int = MAX_LISTED_NAMES) -> str:
+    """Role by role, where one list would say that any of these people will do."""
+    seats = [each for each in request.seats if each.awaits and len(each.signed) < each.needs]
+    if len({each.awaits for each in seats}) < 2 or len(request.awaits) <= request.missing:
+        return awaited_text(request.awaits, request.missing, viewer, limit=limit)
+    if sum(len(each.awaits) for each in seats) > limit:
+        you = " (you can approve)" if viewer.name in request.awaits else ""
+        return f"waits for {names_text(each.role for each in seats)}{you}"
+    parts = (awaited_text(each.awaits, each.needs - len(each.signed), viewer) for each in seats)
+    return "waits " + ", and ".join(each.removeprefix("waits ") for each in parts)
 
 
 def awaited_text(names: Sequence[str], missing: int, viewer: Viewer, *, limit: int = MAX_LISTED_NAMES) -> str:
@@ -136,6 +148,14 @@ def next_commands(record: Record, viewer: Viewer) -> list[tuple[str, str]]:
     if record.is_stopped:
         commands.insert(0, status_command(viewer))
     return commands
+
+
+def stale_signatures_text(record: Record, policy: Policy) -> str | None:
+    """Return what publishers must do for those who check a stopped release by its release key."""
+    if not any(record.product in each.products for each in policy.release_keys):
+        return None
+    folder = f"{record.product}@{record.version}.signatures"
+    return f"gpg and other tools do not hear of this. Take {folder} off your downloads and mirrors."
 
 
 def status_command(viewer: Viewer) -> tuple[str, str]:

@@ -13,7 +13,7 @@ from quorumseal.rules.history import History
 from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.verdict_line import Viewer, verdict_line
+from quorumseal.terminal.verdict_line import Viewer, stale_signatures_text, verdict_line
 from quorumseal.terminal.words import names_text
 from quorumseal.value import replace
 from quorumseal_addons.notifications.approvals import count_warnings, tell_approvals
@@ -80,7 +80,10 @@ class ReleaseNews:
 
     def _tell_stopped(self) -> Notification:
         verdict, since = self._record.verdict, self._find_stop_time()
+        stale = stale_signatures_text(self._record, self._state.policy)
+        advice = ["Consumers learn it only from the new status.json.", *filter(None, [stale])]
         told = self._tell(str(verdict.state), f"Do not use {self._name}", at=since)
+        told = replace(told, paragraphs=(*told.paragraphs, "\n".join(advice)))
         if verdict.condition in _LOST_WITH_KEY_OR_LOG:  # it may be hundreds; all hear of the policy
             return replace(told, to=told.to | {AUDIT}, command="quorumseal start --again")
         told = replace(told, to=everybody(self._state))
@@ -91,7 +94,7 @@ class ReleaseNews:
                 about=f"{told.about} {verdict.until}",
                 round=str(at := newest_of(since, times, at=self._record.as_of)),
                 at=at,
-                paragraphs=(*told.paragraphs, "Then it counts again, unless it is revoked."),
+                paragraphs=(*told.paragraphs, "When the hold ends, it counts again, unless it is revoked."),
             )
         return told
 

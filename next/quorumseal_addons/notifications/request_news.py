@@ -5,6 +5,7 @@ from collections.abc import Iterable, Iterator
 from datetime import datetime, timedelta
 from typing import Final
 
+from quorumseal.governance.plan import EVERYONE
 from quorumseal.kernel.policy import Action
 from quorumseal.record.record import Record, RequestRecord, Task
 from quorumseal.rules.cases import Case
@@ -12,7 +13,7 @@ from quorumseal.rules.notes import Reminder
 from quorumseal.rules.state import LogState
 from quorumseal.rules.turns import find_passkey_link, who_is_asked
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.verdict_line import Viewer, awaited_text, request_line
+from quorumseal.terminal.verdict_line import Viewer, missing_text, request_line
 from quorumseal.terminal.words import names_text
 from quorumseal_addons.notifications.approvals import count_warnings, tell_approvals
 from quorumseal_addons.notifications.notification import Notification, everybody
@@ -56,8 +57,9 @@ class RequestNews:
         request, now = self._request, self._record.as_of
         by_hand = (each.at for each in self._case.declared if isinstance(each.declaration, Reminder))
         times = (*reminder_times(self._asked_at, request.deadline, self._calendar), *by_hand)
-        roles = names_text((each.role for each in request.seats if name in each.awaits), "or")
-        asks = f"{self._requester()} asks you to decide for {roles}, by {time_text(request.deadline)}."
+        roles = [each.role for each in request.seats if name in each.awaits and each.role != EVERYONE]
+        seat = f" for {names_text(roles, 'or')}," if roles else ""
+        asks = f"{self._requester()} asks you to decide{seat} by {time_text(request.deadline)}."
         return Notification(
             kind="decide",
             about=request.digest,
@@ -67,7 +69,7 @@ class RequestNews:
             subject=_ASKS[request.kind].format(self._name) + count_warnings(request),
             paragraphs=(
                 "\n".join([asks, *tell_approvals(request)]),
-                f"It {awaited_text(request.awaits, request.missing, Viewer())}.",
+                f"It {missing_text(request, Viewer())}.",
             ),
             command=self._command("review"),
             phone_links=self._phone_links([name]),
@@ -102,7 +104,7 @@ class RequestNews:
 
     def _tell_unanswered(self) -> Notification:
         request = self._request
-        waits = awaited_text(request.awaits, request.missing, Viewer())
+        waits = missing_text(request, Viewer())
         return Notification(
             kind="unanswered",
             about=request.digest,

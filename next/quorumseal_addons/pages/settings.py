@@ -46,7 +46,9 @@ def read_pages_settings(file: Path) -> PagesSettings | None:
         if not url and (approval_page or behind_sign_in):
             raise fields.invalid_field("url", "the address of the proxy in front of the pages")
         if approval_page and _host_in(_ORIGIN, approval_page) == _host_in(_ORIGIN, url):
-            raise fields.invalid_field("approval_page", "a host where this operator cannot write")
+            raise fields.invalid_field(
+                "approval_page", "another host name than in url, where you cannot write"
+            )
         listen = _listen(fields, has_proxy=bool(url)) if "listen" in fields else DEFAULT_LISTEN
         return PagesSettings(
             listen=listen, url=url, behind_sign_in=behind_sign_in, approval_page=approval_page

@@ -14,7 +14,7 @@ from quorumseal.rules.cases import Case, Ending, cases_of
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.record_screen import draw_next, draw_verdict
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.verdict_line import Viewer, request_line
+from quorumseal.terminal.verdict_line import Viewer, request_line, stale_signatures_text
 from quorumseal.value import plain, replace
 from signer_agent.agent import Agent, open_agent
 from signer_agent.releases.release_argument import Release, named_by, only_one
@@ -108,8 +108,10 @@ class Desk:
     def _draw_after_stop(self, record: Record) -> None:
         from signer_agent.releases.published import bring_status
 
-        draw_next(self.screen, record, replace(self.viewer, status_file=bring_status(self.agent)))
         state = self.agent.state
+        if stale := stale_signatures_text(record, state.policy):
+            self.screen.say(Mark.WARNING, stale)
+        draw_next(self.screen, record, replace(self.viewer, status_file=bring_status(self.agent)))
         if state.blocked - {each.id for each in state.policy.revoked_keys}:
             label = "Consumers still trust blocked keys. After their owner has joined, or now:"
             self.screen.command(label, self.command("policy sign --since TIME"))

@@ -77,8 +77,10 @@ def ask_for(desk: Desk, wish: Wish, files: Files, consent: Consent, folder: str,
     approval = state_checks(desk, draft_approval(agent, request, consent), review, consent)
     despite = despite_words(review.warnings)
     question = f"{'Approve' if earlier else 'Ask, and approve'} it{approval_words([approval])}{despite}?"
+    # --why says what the release is for, and was written before the warnings were seen.
+    excuse = consent.why if consent.yes or consent.despite else None
     why = obtain_consent(
-        desk, question, review.warnings, replace(consent, despite=consent.despite | _ASKED_FOR)
+        desk, question, review.warnings, replace(consent, despite=consent.despite | _ASKED_FOR, why=excuse)
     )
     request = earlier or send_request(agent, draft)
     approval, review = replace(approval, request=request.digest), replace(review, request=request)

@@ -3,6 +3,7 @@
 
 from datetime import UTC, datetime, timedelta
 
+from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
 from quorumseal.rules.calendar import Calendar
@@ -10,13 +11,15 @@ from quorumseal.rules.notes import Extension, Reminder, Report
 from quorumseal.value import replace
 from quorumseal_addons.notifications.reminders import reminder_times
 from tests.notifications.stage import EVERYBODY, PostOffice
-from tests.stage.documents import DAY, MINUTE, signer
-from tests.stage.office import POLICY, TERMS
+from tests.stage.documents import DAY, MINUTE, names, need, rule, signer
+from tests.stage.keys import key
+from tests.stage.office import ASKERS, POLICY, TERMS
 from tests.stage.table import for_each_row
 
 HOUR = timedelta(hours=1)
 SATURDAY_NIGHT = datetime(2026, 11, 21, 2, tzinfo=UTC)
 MONDAY = datetime(2026, 11, 23, 9, tzinfo=UTC)
+IN_EVERYONE = tuple(replace(each, roles=each.roles | {"everyone"}) for each in POLICY.signers)
 WITH_PHONE = (*POLICY.signers, signer("erin/phone", "security"))
 
 
@@ -208,3 +211,19 @@ def test_a_drill_says_so() -> None:
     office = PostOffice(notes=replace(TERMS, drill=True).to_json())
     office.ask()
     assert [*office.told()] == ["Drill: Decide on widget 1.0"]
+
+
+def test_a_revocation_says_how_consumers_learn_of_it_and_that_other_tools_do_not() -> None:
+    office = PostOffice(release_keys=(ReleaseKey(key=key("release"), products=names("widget")),))
+    office.release()
+    office.release(action="revoke")
+    office.told()
+    said = " ".join(office.message("bob").notification.paragraphs)
+    assert ("status.json" in said, "Take widget@1.0.signatures off" in said) == (True, True)
+
+
+def test_nobody_is_asked_to_decide_for_everyone() -> None:
+    office = PostOffice(rules=(rule("release", (need("everyone", 2),), ASKERS),), signers=IN_EVERYONE)
+    office.ask()
+    office.told()
+    assert office.message("bob").notification.paragraphs[0].startswith("rita asks you to decide by ")

@@ -160,3 +160,8 @@ def test_a_socket_is_for_our_group_and_only_a_dead_one_is_replaced(tmp_path: Pat
         with pytest.raises(ExplainedError, match="in use"):
             server.PagesServer(str(path), app)
     assert not path.exists()
+
+
+def test_a_wrong_setting_is_named_with_its_table(tmp_path: Path) -> None:
+    with pytest.raises(ExplainedError, match=r"pages\.approval_page: expected another host name"):
+        settings_of('[pages]\nurl = "https://a.example"\napproval_page = "https://a.example:8"', tmp_path)

@@ -14,8 +14,8 @@ from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text
 from quorumseal.terminal.verdict_line import next_commands, verdict_line
 from quorumseal.terminal.words import count_text, names_text
-from tests.stage.documents import DAY, HOUR, revoked_keys
-from tests.stage.office import POLICY
+from tests.stage.documents import DAY, HOUR, need, revoked_keys, rule, signer
+from tests.stage.office import ASKERS, POLICY
 from tests.stage.records import BUILT, SCRIPT, CarefulOffice
 from tests.stage.table import for_each_row
 
@@ -101,7 +101,7 @@ def test_the_review_of_a_revocation_says_so_first() -> None:
     (office := CarefulOffice()).release()
     office.ask("rita", "revoke")
     text = review(office)
-    assert text.startswith("○ The revocation of widget 1.0 waits for 2 approvals from you, alice, bob or")
+    assert text.startswith("○ The revocation of widget 1.0 waits for alice or bob, and for you or dan")
     assert "rita asks to revoke it for good" in text
 
 
@@ -243,3 +243,18 @@ def test_counts_names_and_durations_are_said_as_people_say_them() -> None:
     assert [names_text("abc", limit=3), names_text("abcd", limit=3)] == ["a, b and c", "a, b and 2 more"]
     durations = (timedelta(0), timedelta(seconds=90), 1.5 * HOUR, 3 * DAY)
     assert list(map(duration_text, durations)) == ["0 seconds", "90 seconds", "90 minutes", "3 days"]
+
+
+def test_people_of_different_roles_are_not_listed_as_if_any_two_would_do() -> None:
+    (office := CarefulOffice()).ask()
+    line = verdict_line(office.record(), CAROL)[1]
+    assert line == "widget 1.0 waits for alice or bob, and for you or dan; ends in 3 days"
+    office = CarefulOffice(signers=(*POLICY.signers, signer("erin", "security")))
+    office.ask()
+    assert "waits for engineering and security (you can approve);" in verdict_line(office.record(), CAROL)[1]
+
+
+def test_a_phone_is_not_said_to_have_found_what_it_was_shown() -> None:
+    office = CarefulOffice(rules=(rule("release", (need("engineering", 2), need("security")), ASKERS),))
+    office.approve(office.ask(), "alice carol bob/phone", notes=office.found(SCRIPT))
+    assert "Found by you and alice\n" in show(office)

@@ -56,6 +56,7 @@ def show_invitation(invitation: Invitation, page: str, *, as_json: bool) -> None
         "A phone is no witness: what it approves last is published once an agent runs. For nights, keep one"
         " running on a server that you, the operator, do not control.",
     )
+    screen.line(f"Only a message leads {name} to a release: add {name} under [notifications], and restart.")
     screen.line(f"{name} then reads a code to a member of the root, who runs:")
     screen.command("", f"quorumseal policy edit --add {name}=ROLE")
 

@@ -5,6 +5,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.refusal import Refusal
 from quorumseal.rules.calendar import Calendar, read_span
@@ -13,7 +14,8 @@ from quorumseal.rules.notes import Reminder, Report
 from quorumseal.rules.statements import read_statement
 from quorumseal.rules.terms import Terms
 from signer_agent.requests.deadlines import plan_times
-from tests.stage.documents import ARTIFACT, DAY, GOOD, rule, subject
+from tests.stage.documents import ARTIFACT, DAY, GOOD, names, rule, subject
+from tests.stage.keys import key
 from tests.stage.office import ASKERS, QUORUM
 from tests.stage.people import People
 from tests.stage.table import for_each_row
@@ -187,3 +189,21 @@ def test_the_expiry_leaves_room_for_extensions_and_a_witness(
     terms = Terms(calendar=Calendar(zone="Europe/Berlin", ends="19:00"))
     planned = plan_times(read_span(span) if span else None, rule(action, QUORUM, ASKERS), terms, at=FRIDAY)
     assert planned == (FRIDAY + deadline, FRIDAY + expires)
+
+
+@COUNTS
+def test_what_a_release_is_for_is_not_signed_as_the_excuse_for_an_alarm(
+    people: People, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("missing",))
+    people.run("alice", f"{START} --why Faster", "yes", "I read it")
+    shown = people.run("carol", "review widget@1.0").out
+    assert (shown.count("Faster"), shown.count("I read it")) == (1, 1)
+
+
+@pytest.mark.policy(release_keys=(ReleaseKey(key=key("release"), products=names("widget")),))
+def test_who_completes_a_revocation_is_told_that_other_tools_do_not_hear_of_it(people: People) -> None:
+    people.office.release()
+    people.office.ask(action="revoke")
+    people.run("alice", "approve widget@1.0 --yes")
+    assert "Take widget@1.0.signatures off" in people.run("carol", "approve widget@1.0 --yes").text
