@@ -15,7 +15,7 @@ from quorumseal_addons.audit.answers.summary import Summary, find_gaps, summaris
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.examination.comparison import judge_forks
 from quorumseal_addons.audit.pack import find_defects, read_manifest
-from quorumseal_addons.audit.screens import draw_defects, draw_limits, draw_reach, draw_summary
+from quorumseal_addons.audit.screens import CHANGED_PACK, draw_defects, draw_limits, draw_reach, draw_summary
 from quorumseal_addons.audit.source import (
     LogSource,
     add_against_option,
@@ -54,7 +54,9 @@ def run(arguments: Namespace) -> int:
             draw_defects(screen, defects)
         draw_summary(screen, summary, audit, source)
         draw_reach(screen, audit, at=datetime.now(UTC))
-    if defects == []:
+    if defects:  # again: the first line has scrolled away, and the exit code is that of any exception
+        screen.say(Mark.ALARM, CHANGED_PACK)
+    elif defects == []:
         screen.say(Mark.PROVED, "Every file of the pack follows from its log")
     if agree:
         others = names_text(map(as_word, arguments.against))

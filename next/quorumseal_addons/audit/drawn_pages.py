@@ -27,7 +27,14 @@ class DrawnPages:
         audit = self._audit
         notes = {
             QUESTIONS[name][0].heading: [
-                self._note(at=row.at, mark=row.mark, says=row.says, details=row.details, wrote=row.wrote)
+                self._note(
+                    at=row.at,
+                    mark=row.mark,
+                    says=row.says,
+                    details=row.details,
+                    wrote=row.wrote,
+                    release=self._pages.find_row(row.cells.get("release", "")),
+                )
                 for row in rows
             ]
             for name, rows in summary.to_explain.items()

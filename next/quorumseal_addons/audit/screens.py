@@ -17,6 +17,7 @@ from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.source import LogSource
 
 MAX_ROWS_PER_QUESTION: Final = 10
+CHANGED_PACK: Final = "This pack was changed, or made by another version. Use none of its files"
 
 
 def draw_summary(screen: Screen, summary: Summary, audit: Audit, source: LogSource) -> None:
@@ -59,7 +60,7 @@ def draw_limits(screen: Screen) -> None:
 
 
 def draw_defects(screen: Screen, defects: Sequence[str]) -> None:
-    screen.say(Mark.ALARM, "This pack was changed, or made by another version. Use none of its files")
+    screen.say(Mark.ALARM, CHANGED_PACK)
     for defect in defects[:MAX_ROWS_PER_QUESTION]:
         screen.add(defect)
     if folded := defects[MAX_ROWS_PER_QUESTION:]:

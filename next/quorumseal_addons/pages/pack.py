@@ -27,12 +27,16 @@ class PackPages:
             size=None,
             shows_quotes=True,
         )
-        self._rows: list[ReleaseRow] = []
+        self._rows: dict[str, ReleaseRow] = {}
 
     def draw_release(self, record: Record) -> tuple[str, bytes]:
         view, row = ReleaseView(record), row_of(record)
-        self._rows.append(row)
+        self._rows[view.name] = row
         return self._frame.address_of(row), render("release", self._frame, page=view, passkeys={})
+
+    def find_row(self, release: str) -> ReleaseRow | None:
+        """Of ``PRODUCT@VERSION``, if its page was drawn."""
+        return self._rows.get(release)
 
     def draw_rest(
         self,
@@ -43,7 +47,7 @@ class PackPages:
         gaps: Sequence[str],
         limits: Sequence[str],
     ) -> Iterator[tuple[str, bytes]]:
-        frame, rows = self._frame, sorted(self._rows, key=lambda each: each.at, reverse=True)
+        frame, rows = self._frame, sorted(self._rows.values(), key=lambda each: each.at, reverse=True)
         pages: dict[str, dict[str, object]] = {
             "audit": {"period": period, "verdict": verdict, "notes": notes, "gaps": gaps, "limits": limits},
             "releases": {"period": period[0].upper() + period[1:], "rows": rows, "totals": add_up(rows)},

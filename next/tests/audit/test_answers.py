@@ -35,6 +35,17 @@ def test_plain_releases_need_no_explanation_and_the_answer_says_how_far_it_knows
     assert re.search("As of entry 18, of 8 Jan 2024, 09:03 UTC .* What no log can show", answer.text)
 
 
+def test_nobody_is_said_to_have_approved_despite_a_warning_that_only_a_colleague_had() -> None:
+    office = AuditedOffice()
+    asked = office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
+    office.approve(asked, "carol", notes=office.found(SCRIPT, replace(SCRIPT, code="tests")))
+    office.look()
+    assert explained(office)["warnings"] == [
+        "alice approved widget@1.0 despite 1 warning: script; carol despite 2 warnings: script and tests"
+    ]
+    assert ask(office, "approvals")[1]["says"].endswith("despite 2 warnings: script and tests")
+
+
 @pytest.mark.slow
 def test_one_command_says_all_that_people_bent(quarter: AuditedOffice) -> None:
     assert explained(quarter) == {

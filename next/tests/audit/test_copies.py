@@ -180,6 +180,7 @@ def test_a_doctored_pack_fails_even_with_checksums_that_fit(
     (pack / "SHA256SUMS").write_text("".join(sums))
     answer = run("audit check pack --trust trust.json")
     assert (answer.exit, answer.out.startswith("✗ This pack was changed")) == (3, True)
+    assert "Use none of its files" in answer.text.partition("As of entry")[2]
     assert defect in answer.text
 
 

@@ -10,7 +10,7 @@ import pytest
 from quorumseal.value import replace
 from quorumseal_addons.pages.rendering import MAX_TEXT_CHARS
 from tests.pages.hostile import HOSTILE, HOSTILE_PATHS, office_that_says
-from tests.pages.showroom import FOUNDED, PATHS, SCRIPT, Showroom, busy_month, showing
+from tests.pages.showroom import FAILED, FOUNDED, PATHS, SCRIPT, Showroom, busy_month, showing
 from tests.stage.documents import DAY, names, need
 from tests.stage.office import POLICY, TERMS
 from tests.stage.records import CarefulOffice
@@ -32,16 +32,18 @@ from tests.stage.records import CarefulOffice
         ("/releases", "widget 2.2 Rejected Not looked into rejected by carol"),
         ("/releases", "widget 1.0 Published 7 files changed alice, carol 1 Feb 4 h 05"),
         ("/releases?month=2024-01", "No release was decided"),
-        ("/releases/widget/2.4", "alice found this, and approved anyway"),
+        ("/releases/widget/2.4", "alice found the first, and approved anyway"),
         ("/releases/widget/2.4", "Was shown A new script runs at installation , 1 of 412 tests failed"),
         ("/releases/widget/2.4", "carol or dan , approve it, or reject: quorumseal approve widget@2.4"),
         ("/releases/widget/2.5", "Nobody has looked yet"),
         ("/releases/widget/2.3", "counts only until 13 Feb 2024"),
         ("/releases/widget/2.3", "Ratification 1 of 2"),
         ("/releases/widget/2.1", "widget 2.1 is revoked"),
+        ("/releases/widget/2.2", "Security 0 of 1 Nobody approved"),
         ("/people", "alice engineering root, witness SHA256:"),
         ("/people", "alice and bob changed the policy 9 Feb Weaker"),
         ("/audit", "4 things to explain"),
+        ("/audit", "It also lists extended deadlines"),
         ("/audit", "widget 2.0 · alice and carol approved the release despite 1 warning 5 Feb 1 of 412"),
         ("/audit?month=2024-01", "The coordinator lists no exception"),
         ("/search?find=widget@2.1", "Found 1"),
@@ -79,6 +81,17 @@ def test_what_is_owed_or_out_of_the_ordinary_is_never_drawn_as_an_ordinary_relea
         for path, texts in expected.items():
             text = pages.get(path).text
             assert [each for each in texts if each not in text] == [], text
+
+
+def test_nobody_is_said_to_have_had_a_warning_that_only_a_colleague_had() -> None:
+    office = CarefulOffice(at=FOUNDED)
+    asked = office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
+    office.approve(asked, "carol", notes=office.found(SCRIPT, FAILED))
+    office.look()
+    with showing(office) as pages:
+        audit, release = pages.get("/audit").text, pages.get("/releases/widget/1.0").text
+    assert "alice approved the release despite 1 warning; carol despite 2 warnings" in audit
+    assert "alice and carol found the first, and approved anyway" in release
 
 
 def test_quotes_and_links_to_the_approval_page_stand_only_behind_a_sign_in() -> None:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What people lawfully bent, and what the coordinator broke.  Each row wants an explanation."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from datetime import datetime
 
 from quorumseal.kernel.policy import Action
@@ -15,13 +15,13 @@ from quorumseal.rules.notes import Extension, Report, decision_notes, request_no
 from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.terms import terms_of
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.words import count_text, names_text
+from quorumseal.terminal.words import names_text
 from quorumseal.value import replace
 from quorumseal_addons.audit.answers.rows import AuditRow, Cell, texts
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.examination.replay import Sign
 from quorumseal_addons.audit.examination.scratch import Content, Mention
-from quorumseal_addons.audit.examination.words import find_request, request_text
+from quorumseal_addons.audit.examination.words import find_request, request_text, warnings_text
 
 
 def list_breaches(audit: Audit) -> Iterator[AuditRow]:
@@ -163,17 +163,29 @@ def list_warnings(audit: Audit) -> Iterator[AuditRow]:
         who, codes = sorted({each.signer for each, _ in seen}), sorted({finding.code for _, finding in seen})
         reasons = ((each.signer, attached.text(decision_notes(each).reason)) for each in approvals)
         excuses = tuple(f"{name}: {text}" for name, text in reasons if text)
-        what = f"{count_text(len(codes), 'warning')}: {names_text(codes, limit=4)}"
         yield _row(
             case,
             audit,
-            f"{names_text(who)} approved {request_text(case.request)} despite {what}",
+            _word_warned(case, seen),
             Mark.ALARM if any(finding.mark is Mark.ALARM for _, finding in seen) else Mark.WARNING,
             "\n".join(excuses) or None,
             warned=tuple(who),
             despite=tuple(codes),
             reasons=excuses,
         )
+
+
+def _word_warned(case: Case, seen: Iterable[tuple[Approval, Finding]]) -> str:
+    """Each machine finds its own warnings, and nobody answers for those of a colleague."""
+    codes: dict[str, set[str]] = {}
+    for approval, finding in seen:
+        codes.setdefault(approval.signer, set()).add(finding.code)
+    alike: dict[frozenset[str], list[str]] = {}
+    for name in sorted(codes):
+        alike.setdefault(frozenset(codes[name]), []).append(name)
+    (who, what), *others = ((names_text(names), warnings_text(each)) for each, names in alike.items())
+    first = f"{who} approved {request_text(case.request)} despite {what}"
+    return "; ".join([first, *(f"{who} despite {what}" for who, what in others)])
 
 
 def _warns(finding: Finding) -> bool:

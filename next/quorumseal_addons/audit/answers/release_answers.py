@@ -17,12 +17,12 @@ from quorumseal.rules import labels
 from quorumseal.rules.cases import Ending, release_name
 from quorumseal.rules.standing import standing_of
 from quorumseal.terminal.verdict_line import Viewer, verdict_words
-from quorumseal.terminal.words import count_text, names_text
+from quorumseal.terminal.words import names_text
 from quorumseal.value import Value, replace
 from quorumseal_addons.audit.answers.rows import AuditRow, texts
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.examination.replay import Sign
-from quorumseal_addons.audit.examination.words import find_request, request_text
+from quorumseal_addons.audit.examination.words import find_request, request_text, warnings_text
 
 
 class DatedRelease(Value):
@@ -113,7 +113,7 @@ def list_decisions(audit: Audit) -> Iterator[AuditRow]:
             reason = attached.text(attached.notes(said).reason)
             named = [each for each in roles if each != EVERYONE]
             how = f" for {names_text(named)}" if named else ""
-            how += f", despite {count_text(len(despite), 'warning')}" if despite else ""
+            how += f", despite {warnings_text(despite)}" if despite else ""
             yield AuditRow(
                 at=logged.entry.at,
                 mark=Mark.WARNING if despite else Mark.FACT,

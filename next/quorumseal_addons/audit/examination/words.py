@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the audit calls requests, statements and refusals."""
 
+from collections.abc import Collection
 from typing import Final
 
 from quorumseal.kernel.entries import read_body
@@ -13,6 +14,7 @@ from quorumseal.rules.cases import release_name
 from quorumseal.rules.history import History
 from quorumseal.rules.notes import Extension, Reminder, Report
 from quorumseal.rules.statements import read_statement
+from quorumseal.terminal.words import count_text, names_text
 
 _REASONS: Final = {
     "key.blocked": "the key was blocked",
@@ -73,3 +75,7 @@ def find_request(digest: str | None, history: History) -> Request | None:
 def release_in(statement: Statement, history: History) -> str | None:
     request = statement if isinstance(statement, Request) else find_request(request_of(statement), history)
     return None if request is None else release_name(request)
+
+
+def warnings_text(codes: Collection[str]) -> str:
+    return f"{count_text(len(codes), 'warning')}: {names_text(sorted(codes), limit=4)}"

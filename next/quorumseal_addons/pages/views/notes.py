@@ -61,10 +61,15 @@ def _exceptions(record: Record, request: RequestRecord) -> Iterator[tuple[str, M
         verb = "Held" if request.action is Action.HOLD else "Revoked"
         yield "Holds and revocations", Mark.WARNING, f"{verb} by {by}", why
     if warned := [each for role in request.seats for each in role.signed if each.despite]:
-        codes = {code for each in warned for code in each.despite}
         found = [each.finding for each in request.findings if each.finding.is_warning]
-        who, warnings = names_text(each.who for each in warned), count_text(len(codes), "warning")
-        says = f"{who} approved the {request.kind} despite {warnings}"
+        alike: dict[int, list[str]] = {}
+        for each in sorted(warned, key=lambda each: each.who):
+            alike.setdefault(len(each.despite), []).append(each.who)
+        (who, what), *others = (
+            (names_text(names), count_text(count, "warning")) for count, names in alike.items()
+        )
+        says = f"{who} approved the {request.kind} despite {what}"
+        says += "".join(f"; {who} despite {what}" for who, what in others)
         yield "Approved despite warnings", found[0].mark, says, tuple(each.says for each in found)
     for says in exceptions_of(request):
         yield "Waivers and lifts", Mark.WARNING, says, why
