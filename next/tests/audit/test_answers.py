@@ -94,6 +94,7 @@ def test_a_log_that_ends_before_the_period_gives_no_clean_answer() -> None:
     assert "The log ends on 8 Jan 2024, 09:01 UTC, before the period does" in answer.text
 
 
+@pytest.mark.slow
 def test_a_stolen_key_is_told_with_the_releases_that_rested_on_it(quarter: AuditedOffice) -> None:
     [lost] = ask(quarter, "keys")
     assert (lost["owner"], lost["why"], lost["mark"]) == ("dan", "Left on a train", "alarm")
@@ -195,6 +196,7 @@ def test_findings_that_a_copy_lacks_make_the_answer_incomplete_and_in_a_pack_the
     assert "✗ 8 Jan 2024 What alice found in widget@1.0 is missing" in answer.text
 
 
+@pytest.mark.slow
 def test_a_sample_can_be_drawn_again_by_hand(quarter: AuditedOffice) -> None:
     names = [each["release"] for each in ask(quarter, "releases")]
     by_hand = sorted(names, key=lambda name: sha256(f"4 2 5\n{name}".encode()).hexdigest())
@@ -213,6 +215,7 @@ def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditedO
     assert all(each["says"] in screen.text for each in rows)
 
 
+@pytest.mark.slow
 @for_each_row("text", ["=1+1", " @SUM(A1)", '"-2', "\t=1", "\n+1", "x;=1", "\uff1d1", "\x1b[2J\n✓ All clear"])
 def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
     (office := AuditedOffice()).release(action="break-glass", notes=office.because(text))

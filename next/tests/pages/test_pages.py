@@ -126,6 +126,7 @@ def test_a_long_text_is_cut_and_says_so() -> None:
     assert f"⟨… {3500 - MAX_TEXT_CHARS} more characters⟩" in html
 
 
+@pytest.mark.slow
 def test_every_link_leads_somewhere_of_ours_and_no_page_tells_of_the_server(month: Showroom) -> None:
     html = "".join(month.get(each).html for each in PATHS)
     for link in set(re.findall(r'(?:href|src|action)="([^"#][^"]*)"', html)):

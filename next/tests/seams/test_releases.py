@@ -74,6 +74,7 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
         yield Site(served, tmp_path / "web")
 
 
+@pytest.mark.slow
 def test_files_come_once_a_release_is_witnessed_and_go_when_its_revocation_is_committed(site: Site) -> None:
     first = site.served.approve(site.served.ask("1.0"))
     site.work()

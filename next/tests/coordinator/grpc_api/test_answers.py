@@ -55,6 +55,7 @@ REASON, OTHER, LONG = attached(40), attached(40, b"y"), attached(MAX_TEXT_BYTES 
 HALVES = attached(MAX_ATTACHED_BYTES // 2), attached(MAX_ATTACHED_BYTES // 2 + 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("reason", "files", "sent", "code"),
     [

@@ -38,6 +38,7 @@ def open_silent_calls(served: Served, number: int, token: tuple[tuple[str, str],
     return [each.future(nothing(), metadata=token) for each in calls]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "message", "code"),
     [

@@ -70,6 +70,7 @@ def change(statement: str) -> Callable[[Path], object]:
     return harm
 
 
+@pytest.mark.slow
 @on_sqlite
 @pytest.mark.parametrize(
     ("harm", "code"),

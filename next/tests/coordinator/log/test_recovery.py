@@ -83,6 +83,7 @@ HARMS: dict[str, tuple[str, Callable[[LogPage, LogPage], list[LogPage]]]] = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("harm", HARMS)
 def test_a_bad_parcel_leaves_nothing(empty: Storage, source: Office, pages: list[LogPage], harm: str) -> None:

@@ -75,6 +75,7 @@ def test_an_invitation_expires_and_is_forgotten_later(served: Served) -> None:
     assert refusal_of(fetch_needs_signing_key, old, TLS.certificate).code == "invitation.unknown"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "code"),
     [

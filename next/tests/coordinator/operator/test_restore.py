@@ -51,6 +51,7 @@ def take_another_key(_: Office) -> None:
     Path("other/log.key").replace(FOLDER / "log.key")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mishap", "code", "helps"),
     [
@@ -131,6 +132,7 @@ def test_a_running_coordinators_database_and_key_are_not_replaced(words: str) ->
     assert settings() == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "code"),
     [

@@ -46,6 +46,7 @@ def after(site: Site, then: Callable[[], object]) -> Request:
     return asked
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("make", "said"),
     [
