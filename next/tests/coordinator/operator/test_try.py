@@ -5,6 +5,7 @@ import signal
 import subprocess
 from contextlib import suppress
 from pathlib import Path
+from zipfile import ZipFile
 
 import pytest
 
@@ -28,7 +29,8 @@ def assert_no_process_is_left(process: subprocess.Popen[str]) -> None:
 def test_a_drill_leaves_a_verification_that_works_and_neither_key_nor_process(
     team: Team, temporary: Path
 ) -> None:
-    (team.machine("you") / "my tool-2.1.zip").write_text("a build")
+    with ZipFile(team.machine("you") / "my tool-2.1.zip", "w") as archive:  # the inspectors read it
+        archive.writestr("tool.txt", "a build")
     process = team.spawn("you", "try 'my tool-2.1.zip' --yes", start_new_session=True)
     verify = team.finish(process).out.splitlines()[-1].strip().removeprefix("quorumseal ")
     assert_no_process_is_left(process)
