@@ -10,6 +10,7 @@ from quorumseal.record.attached import MISSING_FINDINGS, MISSING_TEXT
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record, digests_to_read
+from quorumseal.record.requests import SharedFinding
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import DecisionNotes, Evidence, Extension, Reminder, Report
 from quorumseal.value import plain, replace
@@ -276,3 +277,11 @@ def test_a_release_is_stopped_once_it_is_held_or_revoked(action: str) -> None:
     assert not office.record().is_stopped
     office.release(action=action)
     assert office.record().is_stopped
+
+
+def test_a_phone_is_named_for_a_finding_only_where_nobody_else_is() -> None:
+    office = CarefulOffice()
+    office.approve(office.approve(office.ask(), "bob/phone"), "carol")
+    (request,) = office.record().requests
+    for signed_by, finders in (("bob", "carol"), ("carol",)), (("bob",), ("bob",)):
+        assert request.as_found(SharedFinding(finding=SCRIPT, signed_by=signed_by)).signed_by == finders
