@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What shows or measures something runs at its smallest size, so that it still works when it is needed."""
 
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -8,6 +9,13 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[1]
+MEASUREMENTS = {  # its options, the programs that it needs, and words of its last line
+    "__main__": ("--smallest", "go cosign openssl", "Go"),
+    "age": ("--smallest", "", "(aim 100)"),
+    "gate": ("", "", "processor seconds for each job"),
+    "shares": ("", "", "2 of 3 holders sign"),
+    "tools": ("--only ^openssl", "openssl", "| refuses |"),
+}
 
 pytestmark = pytest.mark.slow
 
@@ -21,3 +29,18 @@ def output_of(line: str) -> str:
 
 def test_the_core_releases_without_any_add_on() -> None:
     assert "1 passed" in output_of("scripts.without_add_ons")
+
+
+@pytest.mark.parametrize("name", MEASUREMENTS)
+def test_a_measurement_runs_to_its_last_figure(name: str) -> None:
+    options, programs, last = MEASUREMENTS[name]
+    for program in programs.split():
+        if shutil.which(program) is None:
+            pytest.skip(f"the measurement {name}, for want of {program}")
+    assert last in output_of(f"scripts.measurements.{name} {options}").splitlines()[-1]
+
+
+def test_no_measurement_is_left_out() -> None:
+    files = (ROOT / "scripts/measurements").glob("*.py")
+    runnable = {each.stem for each in files if '__name__ == "__main__"' in each.read_text()}
+    assert runnable - {"beside"} == set(MEASUREMENTS)  # that one needs the former product

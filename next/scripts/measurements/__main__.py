@@ -10,6 +10,7 @@ import subprocess
 import sys
 from collections.abc import Iterable
 from importlib import import_module
+from itertools import islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
@@ -43,18 +44,23 @@ _COSIGN: Final = (
 def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/measure", description=__doc__)
     parser.add_argument("--deep", action="store_true", help="take more turns")
-    is_deep = parser.parse_args().deep
+    parser.add_argument("--smallest", action="store_true", help="only show that it runs")
+    arguments = parser.parse_args()
+    short_turns, bad_turns, long_turns = (31, 5, 7) if arguments.deep else (5, 1, 1)
+    releases, bad_inputs, megabytes = 10_000, None, 1000
+    if arguments.smallest:
+        short_turns, releases, bad_inputs, megabytes = 1, 2, 1, 1
     with TemporaryDirectory() as scratch:
         folder = Path(scratch)
         _prepare(folder)
         print("Medians of processor time and peak memory.  A figure beyond its aim has a !")
-        _small_file(folder, "Ed25519 keys", FOUNDERS, turns=31 if is_deep else 5)
-        _small_file(folder, "a P-256 key among them", "alice/p256 bob carol dan", turns=31 if is_deep else 5)
+        _small_file(folder, "Ed25519 keys", FOUNDERS, short_turns)
+        _small_file(folder, "a P-256 key among them", "alice/p256 bob carol dan", short_turns)
         _loaded_lines(folder)
-        _long_status(folder, turns=31 if is_deep else 5)
-        _bad_inputs(folder, "without keys", without_keys(), turns=5 if is_deep else 1)
-        _bad_inputs(folder, "with the log's key", with_the_logs_key(), turns=5 if is_deep else 1)
-        _large_file(folder, turns=7 if is_deep else 1)
+        _long_status(folder, releases, short_turns)
+        _bad_inputs(folder, "without keys", islice(without_keys(), bad_inputs), bad_turns)
+        _bad_inputs(folder, "with the log's key", islice(with_the_logs_key(), bad_inputs), bad_turns)
+        _large_file(folder, megabytes, long_turns)
 
 
 def _prepare(folder: Path) -> None:
@@ -90,11 +96,11 @@ def _loaded_lines(folder: Path) -> None:
     print(f"\nLines of ours that verify loads, in {len(modules)} files\n  Python {beside(lines, 7500, 0)}")
 
 
-def _long_status(folder: Path, turns: int) -> None:
+def _long_status(folder: Path, releases: int, turns: int) -> None:
     acme = Acme()
     (folder / _BUNDLE).write_bytes(acme.release())
-    (folder / "long.json").write_bytes(status_with(acme, 10_000))
-    print("\nSeconds that a status of 10,000 releases adds")
+    (folder / "long.json").write_bytes(status_with(acme, releases))
+    print(f"\nSeconds that a status of {releases:,} releases adds")
     for name, words in _VERIFIERS.items():
         costs = measure({"without": words, "with": (*words, "--status", "long.json")}, folder, turns)
         added = costs["with"].seconds - costs["without"].seconds
@@ -112,14 +118,14 @@ def _bad_inputs(folder: Path, attacker: str, inputs: Iterable[BadInput], turns: 
         (folder / "status.json").unlink(missing_ok=True)
 
 
-def _large_file(folder: Path, turns: int) -> None:
+def _large_file(folder: Path, megabytes: int, turns: int) -> None:
     with (folder / ARTIFACT).open("w+b") as file:
-        file.writelines([os.urandom(1_000_000)] * 1000)
+        file.writelines([os.urandom(1_000_000)] * megabytes)
         file.seek(0)
         artifact = Subject(name=ARTIFACT, digest=Sha256(sha256=hashlib.file_digest(file, "sha256").digest()))
     (folder / _BUNDLE).write_bytes(Acme().release(artifacts=(artifact,)))
     costs = measure({**_VERIFIERS, "openssl": ("openssl", "dgst", "-sha256", ARTIFACT)}, folder, turns)
-    print(f"\nA file of 1 GB over openssl dgst ({costs['openssl']}), and MiB")
+    print(f"\nA file of {megabytes:,} MB over openssl dgst ({costs['openssl']}), and MiB")
     for name in _VERIFIERS:
         ratio = costs[name].seconds / costs["openssl"].seconds
         print(f"  {name:7}{beside(ratio, 1.1)}{beside(costs[name].mib, 40, 0)}  ({costs[name]})")

@@ -41,21 +41,27 @@ _OWN_CONNECTION: Final = (
 def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/measure age", description=__doc__)
     parser.add_argument("--deep", action="store_true", help="10,000 releases, not 1,000, and more turns")
+    parser.add_argument("--smallest", action="store_true", help="only show that it runs")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="build the logs here, and use them again")
     arguments = parser.parse_args()
+    sizes, turns, agents = (_FEW_RELEASES, 1000), 3, _AGENTS
+    if arguments.smallest:
+        sizes, turns, agents = (1, 2), 1, 2
+    elif arguments.deep:
+        sizes, turns = (_FEW_RELEASES, 10_000), 9
     with ExitStack() as stack:
         folder = (arguments.keep or Path(stack.enter_context(TemporaryDirectory()))).absolute()
         logs = []
-        for releases in _FEW_RELEASES, 10_000 if arguments.deep else 1000:
+        for releases in sizes:
             (folder / str(releases)).mkdir(parents=True, exist_ok=True)
             logs.append(LongLog(stack.enter_context(gather(folder / str(releases))), releases))
         young, old = logs
         coordinator, _ = young.team.serve(), old.team.serve()
         print("Processor time and peak memory.  A figure beyond its aim has a !", flush=True)
         _first_reading(old)
-        _daily_commands(young, old, turns=9 if arguments.deep else 3)
+        _daily_commands(young, old, turns)
         old.team.stop()
-        asyncio.run(_connected_agents(young, coordinator.pid, _AGENTS))
+        asyncio.run(_connected_agents(young, coordinator.pid, agents))
         young.team.stop()
 
 
