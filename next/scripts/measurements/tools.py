@@ -200,7 +200,10 @@ def _push(host: str, tag: str, folder: Path) -> Offer:
 
 def _release(team: Team, version: str, offer: Offer) -> tuple[Offer, str]:
     """Return it with all that is published, and the digest of its request."""
-    file, despite = f"'{offer.folder}/widget.tar.gz'", "--despite autostart,unreadable,baseline-missing --why Measured."
+    file, despite = (
+        f"'{offer.folder}/widget.tar.gz'",
+        "--despite autostart,unreadable,baseline-missing --why Measured.",
+    )
     line = f"start widget@{version} {file} --image {offer.image} {despite} --yes --json"
     request = team.run("alice", line).json["request"]
     for name in ("bob", "carol"):

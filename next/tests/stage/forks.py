@@ -16,6 +16,7 @@ import subprocess
 import sys
 import threading
 import traceback
+from contextlib import suppress
 from importlib import import_module
 from typing import Any, Final, NoReturn
 
@@ -72,7 +73,8 @@ def _serve() -> None:
     gc.disable()
     commands = import_module("quorumseal.cli.table").COMMANDS.values()
     for module in (*(each.module for each in commands), *_IMPORTED_LATE):
-        import_module(module)
+        with suppress(ModuleNotFoundError):  # it needs an add-on that `scripts/without` took out
+            import_module(module)
     gc.freeze()
     gc.enable()
     assert len(os.listdir("/proc/self/task")) == 1, "a fork would lack the other threads"  # noqa: PTH208

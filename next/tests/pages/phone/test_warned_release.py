@@ -47,7 +47,8 @@ def found(team: Team, pages: str, phone: Phone, port: int) -> None:
     with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write(SETTINGS.format(pages=pages, page=PAGE, port=port))
     team.serve()
-    phone.open(team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"])
+    link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]
+    assert any(phone.open(link) == "Welcome, pia" for _ in range(30))  # the pages start a little later
     phone.tap("Make my passkey", "Now call")
     key = "SHA256:" + phone.page.locator(".code").inner_text().replace(" ", "")
     team.run("alice", f"policy edit --add pia=security --key {key} --yes")
