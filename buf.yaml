@@ -1,7 +1,0 @@
-version: v2
-modules:
-  - path: protos
-lint:
-  use: [STANDARD]
-breaking:
-  use: [FILE]

@@ -1,2 +1,0 @@
-# SPDX-License-Identifier: Apache-2.0
-"""What happened in a period: releases, policy changes, and single ceremonies."""

@@ -1,2 +1,0 @@
-# SPDX-License-Identifier: Apache-2.0
-"""The `quorumseal` command: the table of all commands, and what they share."""

@@ -1,2 +1,0 @@
-# SPDX-License-Identifier: Apache-2.0
-"""Who must approve a release, and which approvals count."""

@@ -1,2 +1,0 @@
-# SPDX-License-Identifier: Apache-2.0
-"""`agent run`: watches the log, says what waits, sends again."""
