@@ -48,10 +48,8 @@ def is_installed_or_ours(place: str) -> bool:
 
 @pytest.mark.slow
 def test_every_package_that_is_imported_is_installed_or_lies_in_this_project() -> None:
-    """The former product has packages of the same names, and its tests would pass for ours."""
-    # One file runs in the former product's environment, to measure it.
-    ours = (path for path in files_ending(".py") if not path.match("scripts/measurements/sides/old.py"))
-    names = {name for path in ours for name in imported_packages(path)}
+    """Another checkout has packages of the same names, and they would pass for ours."""
+    names = {name for path in files_ending(".py") for name in imported_packages(path)}
     assert {"quorumseal", "tests"} <= names
     for name in sorted(names - sys.stdlib_module_names):
         spec = find_spec(name)
