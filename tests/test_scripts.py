@@ -43,4 +43,4 @@ def test_a_measurement_runs_to_its_last_figure(name: str) -> None:
 def test_no_measurement_is_left_out() -> None:
     files = (ROOT / "scripts/measurements").glob("*.py")
     runnable = {each.stem for each in files if '__name__ == "__main__"' in each.read_text()}
-    assert runnable - {"beside"} == set(MEASUREMENTS)  # that one needs the former product
+    assert runnable == set(MEASUREMENTS)

@@ -6,3 +6,8 @@
 the key's ``machine``, which answers by ``sign_command``, and neither trusts the other.  ``create_command``
 makes a key, and ends with the ``consumer_lines``.  ``shares`` is a key that no one machine has.
 """
+
+from typing import Final
+
+FOLDER: Final = "signatures"
+"""Beside a bundle."""

@@ -16,6 +16,7 @@ from quorumseal.rules.cases import Case
 from quorumseal.rules.state import LogState
 from quorumseal.seams.outlets import OutletHost
 from quorumseal.seams.releases import publish_beside
+from quorumseal_addons.release_key import FOLDER
 from quorumseal_addons.release_key.permission import (
     MAX_STATUS_AGE,
     OUTDATED,
@@ -23,7 +24,6 @@ from quorumseal_addons.release_key.permission import (
     find_release_key,
 )
 from quorumseal_addons.release_key.questions import MachineQuestion, ask, read_command, wrong_answer
-from quorumseal_addons.release_key.service import FOLDER
 from quorumseal_addons.release_key.shares.keeper import Keeper
 from quorumseal_addons.release_key.signatures import files_of, messages_of
 

@@ -7,9 +7,9 @@ from typing import Final
 
 from quorumseal.refusal import Refusal
 from quorumseal.seams.outlets import OutletHost
+from quorumseal_addons.release_key import FOLDER
 from quorumseal_addons.release_key.shares.keeper import Keeper
 
-FOLDER: Final = "signatures"
 _PAUSE_SECONDS: Final = 1.0
 
 

@@ -56,6 +56,7 @@ def main() -> None:
             (folder / str(releases)).mkdir(parents=True, exist_ok=True)
             logs.append(LongLog(stack.enter_context(gather(folder / str(releases))), releases))
         young, old = logs
+        young.team.forks = False  # a fork shares its memory
         coordinator, _ = young.team.serve(), old.team.serve()
         print("Processor time and peak memory.  A figure beyond its aim has a !", flush=True)
         _first_reading(old)

@@ -61,7 +61,7 @@ def measure_gate(team: Team, releases: int, seats: int, **environment: str) -> F
         honest = [github.push_tag(f"v1.{each}", build(f"1.{each}")) for each in range(releases)]
         moved, replaced = (github.push_tag(f"v{each}", build(each)) for each in ("2.0", "3.0"))
         with (team.machine("gate") / "gate.log").open("w") as log:
-            team.environment = environment
+            team.environment, team.forks = environment, False  # its start counts, too
             gate = team.spawn("gate", "gate --json", stdout=log, stderr=log)
             team.environment = {}
         for run in github.runs.values():

@@ -168,6 +168,11 @@ class Team:
                 process.kill()
             with process:
                 pass  # closes its pipes, and waits
+            if (
+                "LD_PRELOAD" in self.environment
+            ):  # libfaketime leaves these, and fails when the id comes again
+                for name in ("faketime_shm", "sem.faketime_sem"):
+                    Path(f"/dev/shm/{name}_{process.pid}").unlink(missing_ok=True)  # noqa: S108
 
 
 @contextmanager
