@@ -20,6 +20,8 @@ PURE = ("kernel", "proofs", "rules", "record", "governance")
 signal.signal(signal.SIGINT, signal.default_int_handler)
 # What a screen looks like is for each test to say.
 os.environ.pop("NO_COLOR", None)
+# Tests of inspection fork this process.  gRPC would start its threads again in the copy, which is confined.
+os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 
 settings.register_profile("bounded", max_examples=100, deadline=None, derandomize=True, print_blob=True)
 settings.register_profile(
