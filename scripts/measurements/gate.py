@@ -111,7 +111,7 @@ def main() -> None:
         print(f"{case:38}the job is {', '.join(answers)}")
     delays = figures.delays
     print(f"{'seconds after the last approval':38}{beside(median(delays), 1.3)}, at most {max(delays):.2f}")
-    print(f"{'processor seconds for each job':38}{beside(figures.processor_seconds / (releases + 2), 0.74)}")
+    print(f"{'processor seconds for each job':38}{beside(figures.processor_seconds / (releases + 2), 0.63)}")
 
 
 if __name__ == "__main__":
