@@ -93,8 +93,9 @@ class Membership:
 
     def adopt(self, batch: Batch) -> None:
         """Adopt a proposal that is complete and due, if there is one."""
-        before = batch.step.state
-        adopt_first_due(batch.step, _roll_of(batch), self._writer.keys)
+        before, complete = batch.step.state, complete_proposals(_roll_of(batch))
+        self._has_complete_proposal = bool(complete)
+        adopt_first_due(batch.step, complete, self._writer.keys)
         if batch.step.state is not before:
             tend(batch)
 
@@ -109,10 +110,9 @@ class Membership:
         roll = self.roll
         moment = roll, self._writer.clock.now().minute, self._writer.clock.has_agreed
         if moment != self._tended and self._writer.is_serving:
-            self._has_complete_proposal = bool(complete_proposals(roll))
             with suppress(Refusal):  # the writer logs why it writes nothing
                 self._writer.run(tend).result()
-                if self._has_complete_proposal:
+                if complete_proposals(roll):
                     self._writer.run(self.adopt).result()
                 self._tended = moment
         return _POLL_SECONDS

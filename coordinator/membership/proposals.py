@@ -93,8 +93,8 @@ def _signatures_of_present_root(proposal: Proposal) -> tuple[Signature, ...]:
     return proposal.root_signatures if proposal.root_payload else proposal.policy_signatures
 
 
-def adopt_first_due(step: Step, roll: Roll, keys: LogKeys) -> None:
-    for proposal in complete_proposals(roll):
+def adopt_first_due(step: Step, complete: list[Proposal], keys: LogKeys) -> None:
+    for proposal in complete:
         with suppress(Refusal):  # it must wait, or is stale
             keys.key_for(proposal.policy.log)
             step.adopt(proposal)

@@ -22,7 +22,7 @@ from quorumseal.wire.link import Link
 from tests.stage.documents import DAY, signer
 from tests.stage.keys import key, secret
 from tests.stage.office import ROOT, founding, proposal_of, witnessed_log
-from tests.stage.served import Served, enrolment_of, now, refusal_of, wait_until
+from tests.stage.served import Served, enrolment_of, now, refusal_of
 
 
 def kept(link: Link) -> list[str]:
@@ -116,11 +116,12 @@ def test_a_proposal_goes_when_it_is_old_or_its_only_signer_is_blocked(served: Se
 
 def test_a_complete_proposal_is_adopted_once_what_it_waited_for_has_ended(served: Served) -> None:
     link, asked, proposal = served.link("dan"), served.ask(), served.propose()
+    served.api._membership.close()  # its thread may be late, and the next command must see the new policy
     link.put_proposal(proposal)
     served.approve(asked)
     assert kept(link) == [proposal.policy.digest]
     served.witness()
-    wait_until(lambda: served.state.policy.digest == proposal.policy.digest)
+    assert served.state.policy.digest == proposal.policy.digest
     assert kept(link) == []
 
 
