@@ -138,8 +138,9 @@ def test_approvers_find_the_files_of_an_open_request_also_after_its_job_ran_agai
 
 
 def test_the_images_that_a_build_names_are_approved_with_its_files(story: Story) -> None:
-    image = pytest.importorskip("tests.images.small_image").small_image()
-    with pytest.importorskip("tests.images.small_registry").small_registry() as registry:
+    lacking = "a build's images, for want of the add-on images"
+    image = pytest.importorskip("tests.images.small_image", reason=lacking).small_image()
+    with pytest.importorskip("tests.images.small_registry", reason=lacking).small_registry() as registry:
         image.place(registry, "candidate")
         run = story.forge.push_tag(
             "v1.0", {"images.txt": f"{registry.host}/widget:1.0@{image.digest}\n".encode()}
@@ -154,7 +155,7 @@ def test_the_images_that_a_build_names_are_approved_with_its_files(story: Story)
 
 @pytest.mark.inspected
 def test_approvers_see_the_job_and_whether_its_workflow_has_changed(story: Story) -> None:
-    pytest.importorskip("quorumseal_addons.inspect")
+    pytest.importorskip("quorumseal_addons.inspect", reason="a job's review, for want of the add-on inspect")
     story.push()
     story.approve()
     story.look()
