@@ -8,11 +8,15 @@ from pathlib import Path
 
 import pytest
 
+from scripts.measurements import reading
+from scripts.measurements.reading_releases import Edit
+
 ROOT = Path(__file__).resolve().parents[1]
 MEASUREMENTS = {  # its options, the programs that it needs, and words of its last line
     "__main__": ("--smallest", "go cosign openssl", "Go"),
     "age": ("--smallest", "", "(aim 100)"),
     "gate": ("", "", "processor seconds for each job"),
+    "reading": ("--help", "", "answers.txt"),  # a whole run needs the registries
     "shares": ("", "", "2 of 3 holders sign"),
     "tools": ("--only ^openssl", "openssl", "| refuses |"),
 }
@@ -44,3 +48,18 @@ def test_no_measurement_is_left_out() -> None:
     files = (ROOT / "scripts/measurements").glob("*.py")
     runnable = {each.stem for each in files if '__name__ == "__main__"' in each.read_text()}
     assert runnable == set(MEASUREMENTS)
+
+
+@pytest.mark.parametrize("name", ["widget-1.0.tgz", "widget-1.0-py3-none-any.whl"])
+def test_a_planted_package_is_packed_as_if_its_author_had_written_it(name: str, tmp_path: Path) -> None:
+    written = {"a.py": b"", "b.py": b"limit = 9\n", "widget-1.0.dist-info/RECORD": b""}
+    planted = {"b.py": b"limit = 1\n", "widget-1.0.dist-info/RECORD": b""}
+    reading.plant_edit(planted, Edit("b.py", "1", "9"))
+    reading.plant_edit(planted, Edit("a.py", "", ""))
+    one, other = tmp_path / "written" / name, tmp_path / "planted" / name
+    reading.write_package(one, written)
+    reading.write_package(other, planted)
+    assert one.read_bytes() == other.read_bytes()
+    if name.endswith(".whl"):
+        record = reading.read_package(other)["widget-1.0.dist-info/RECORD"]
+        assert record.startswith(b"a.py,sha256=47DEQpj8HBSa-_TImW-5JCeuQeRkm5NMpJWZG3hSuFU,0\n")
