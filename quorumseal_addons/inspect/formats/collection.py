@@ -66,7 +66,7 @@ class Collection:
             git_digest = hashlib.sha1(b"blob %d\0" % size, usedforsecurity=False)
         code, head, read = is_code(name), b"", 0
         for data in chunks:
-            head = head or data[:_HEAD_BYTES]
+            head += data[: _HEAD_BYTES - len(head)]
             read += len(data)
             digest.update(data)
             if code:
