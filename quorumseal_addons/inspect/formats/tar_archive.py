@@ -8,6 +8,7 @@ Python's own reader also keeps every header, follows offsets backwards, and take
 import re
 import struct
 from collections.abc import Iterator, Mapping
+from functools import lru_cache
 from posixpath import dirname
 from typing import Final
 
@@ -78,7 +79,8 @@ def is_tar(head: bytes) -> bool:
 
 def _has_checksum(block: bytes) -> bool:
     said = _CHECKSUM.fullmatch(block[148:156])
-    return said is not None and int(said[1], 8) == sum(block) - sum(block[148:156]) + 8 * 32
+    total = sum(block.translate(None, b"\0"))  # most bytes are zero, and adding is slow
+    return said is not None and int(said[1], 8) == total - sum(block[148:156]) + 8 * 32
 
 
 def _check_plain(is_plain: object) -> None:
@@ -86,6 +88,7 @@ def _check_plain(is_plain: object) -> None:
         raise UnreadableError(_NOT_PLAIN)
 
 
+@lru_cache  # owners, modes and times are mostly those of the file before
 def _number(field: bytes) -> int:
     number = _NUMBER.fullmatch(field)
     if number is None:
