@@ -15,6 +15,7 @@ ROOT = Path(__file__).resolve().parents[1]
 MEASUREMENTS = {  # its options, the programs that it needs, and words of its last line
     "__main__": ("--smallest", "go cosign openssl", "Go"),
     "age": ("--smallest", "", "(aim 100)"),
+    "compare": ("--smallest", "gzip", "(aim 128)"),
     "gate": ("", "", "processor seconds for each job"),
     "reading": ("--help", "", "answers.txt"),  # a whole run needs the registries
     "shares": ("", "", "2 of 3 holders sign"),
