@@ -3,6 +3,7 @@
 
 import sys
 from argparse import ArgumentParser
+from collections.abc import Callable
 from contextlib import suppress
 from typing import Final
 
@@ -31,10 +32,13 @@ def ask(prompt: str) -> str:
     return sys.stdin.readline().strip()
 
 
-def confirm(*, yes: bool) -> None:
+def confirm(*, yes: bool, show_change: Callable[[], None] | None = None) -> None:
     """Return only if the person wants to sign what the screen has shown."""
-    if not yes and ask("yes signs · Enter leaves: ").lower() != "yes":
-        raise declined()
+    prompt = f"yes signs · {'d shows the change · ' if show_change else ''}Enter leaves: "
+    while not yes and (answer := ask(prompt).lower()) != "yes":
+        if answer != "d" or show_change is None:
+            raise declined()
+        show_change()
 
 
 def declined() -> ExplainedError:

@@ -37,3 +37,11 @@ def _read_time(text: str) -> datetime:
         if re.fullmatch(_RFC_3339, text.upper(), re.ASCII):
             return datetime.fromisoformat(text.upper()).astimezone(UTC)
     raise ArgumentTypeError("write a time like 2027-01-04T09:00:00Z")
+
+
+def add_diff_options(parser: ArgumentParser) -> None:
+    parser.add_argument("--diff", action="store_true", help="read the lines that changed, in a pager")
+    parser.add_argument("--html", action="store_true", help="the same, as a private file for your browser")
+    parser.add_argument(
+        "--source", dest="repository", metavar="DIR|COMMIT", help="what this git repository lacks comes first"
+    )

@@ -33,8 +33,10 @@ class Look(Value):
     colour: bool = False
 
     def mark(self, mark: Mark) -> str:
-        sign, colour = _SIGNS[mark]
-        return f"\x1b[{colour}m{sign}\x1b[0m" if self.colour else sign
+        return self.tint(*_SIGNS[mark])
+
+    def tint(self, text: str, colour: str | None) -> str:
+        return f"\x1b[{colour}m{text}\x1b[0m" if self.colour and colour else text
 
 
 def look_of(stream: TextIO, environment: Mapping[str, str]) -> Look:
@@ -86,7 +88,7 @@ def wrap(text: str, width: int) -> list[str]:
             continue
         if line:
             lines.append(line)
-        *full, line = _break_word(word, width)
+        *full, line = break_word(word, width)
         lines += full
     return [*lines, line] if line or not lines else lines
 
@@ -114,7 +116,10 @@ def align(pairs: Sequence[tuple[str, str]], width: int) -> list[str]:
     return lines
 
 
-def _break_word(word: str, width: int) -> list[str]:
+def break_word(word: str, width: int) -> list[str]:
+    """Break a text wherever a line is full."""
+    if word.isascii():
+        return [word[start : start + width] for start in range(0, len(word) or 1, width)]
     parts = [""]
     for cluster in _clusters(word):
         if parts[-1] and columns(parts[-1] + cluster) > width:

@@ -13,7 +13,7 @@ from typing import Final, TextIO, TypeAlias
 
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import visible
-from quorumseal.terminal.layout import GAP, align, columns, look_of, wrap
+from quorumseal.terminal.layout import GAP, Look, align, columns, look_of, wrap
 
 Progress: TypeAlias = Callable[[int, int], None]
 """Gets how much is done, and how much there is."""
@@ -26,8 +26,8 @@ _SECONDS_BETWEEN_DRAWINGS: Final = 0.2
 class Screen:
     """Lines for one stream, wrapped to its width."""
 
-    def __init__(self, stream: TextIO) -> None:
-        self._stream, self._look = stream, look_of(stream, os.environ)
+    def __init__(self, stream: TextIO, look: Look | None = None) -> None:
+        self._stream, self._look = stream, look or look_of(stream, os.environ)
         self._width = self._look.width - len(GAP)
 
     def say(self, mark: Mark, text: str, *, indent: str = "") -> None:

@@ -10,16 +10,18 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from quorumseal.cli.options import add_diff_options
 from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.record.findings import MAX_QUOTES, Finding
+from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
-from quorumseal.terminal.foreign_text import as_name, as_word, visible
-from quorumseal.terminal.layout import GAP
+from quorumseal.terminal.foreign_text import as_name, as_word
+from quorumseal.terminal.layout import look_of
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.words import count_text
 from quorumseal.value import plain
 from quorumseal_addons.inspect.contents.reader import compare_inventories, read_inventory
 from quorumseal_addons.inspect.contents.source_files import read_source_files
+from quorumseal_addons.inspect.findings_screen import draw_findings
 
 ABOUT: Final = """\
 Show what is new in an artifact since the release before, the worst first. It
@@ -27,38 +29,68 @@ reads npm, Python, Java and Debian packages, other archives, and container
 images. Exit code 3 means that something needs an explanation; 0 does not mean
 that it is harmless.
 
-  quorumseal compare widget-1.0.tgz widget-1.1.tgz --source v1.1"""
+  quorumseal compare widget-1.0.tgz widget-1.1.tgz --source v1.1
+  quorumseal compare widget-1.0.tgz widget-1.1.tgz --diff"""
 
 _NOT_CLEARED: Final = "No known sign of attack. No program judged what the code does."
 _MAX_SECONDS: Final = 900
-_MAX_SHOWN_FINDINGS: Final = 20
-_MAX_QUOTED_LINES: Final = 4
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("old", nargs="?", metavar="OLD", help="the artifact before; without it, everything counts as new")
     add("new", metavar="NEW", help="a file, or an image as REGISTRY/NAME:TAG")
-    add("--source", metavar="DIR|COMMIT", help="also say what this git repository, or commit, lacks")
+    add_diff_options(parser)
 
 
 def run(arguments: Namespace) -> int:
     names = [name for name in (arguments.old, arguments.new) if name is not None]
     images, until = [*filter(_is_image, names)], time.monotonic() + _MAX_SECONDS
-    if images and (images != names or arguments.source):
-        reason = "An image in a registry is compared only with another one there"
+    wants_diff = arguments.diff or arguments.html
+    if images and (images != names or arguments.repository or wants_diff):
+        reason = "An image in a registry is compared only with another one there, and not line by line"
         command = "skopeo copy docker://IMAGE docker-archive:FILE"
         raise ExplainedError("usage.arguments", reason, "Save it as a file:", command=command)
-    findings = _compare_images(names, until) if images else _compare_files(names, arguments.source, until)
+    if wants_diff:
+        return _show_change(names, arguments, until)
+    findings = _compare_images(names, until) if images else _compare_files(names, arguments.repository, until)
     warnings = [each for each in findings if each.is_warning]
     if arguments.json:
         print_json({"needs_explanation": bool(warnings), "findings": plain(findings)})
     else:
         screen = Screen(sys.stdout)
         screen.say(*_describe(warnings, as_name(Path(arguments.new).name)))
-        _draw(screen, findings)
-        screen.command("See every name:", " ".join(["quorumseal", *map(as_word, arguments.typed), "--json"]))
+        draw_findings(screen, findings)
+        screen.command("See every name:", _again(arguments, "--json"))
+        if not images:
+            screen.command("Read the change:", _again(arguments, "--diff"))
     return Exit.REFUSED if warnings else Exit.DONE
+
+
+def _again(arguments: Namespace, option: str) -> str:
+    return " ".join(["quorumseal compare", option, *map(as_word, arguments.typed[1:])])
+
+
+def _show_change(paths: Sequence[str], arguments: Namespace, until: float) -> int:
+    from quorumseal.seams.diffs import DiffForm, show_diff
+    from quorumseal_addons.inspect.diff.packages import read_files
+    from quorumseal_addons.inspect.diff.screen import draw_in_form
+
+    change = read_files(
+        paths, read_source_files(arguments.repository) if arguments.repository else None, until=until
+    )
+    form = DiffForm.asked(as_page=arguments.html, as_json=arguments.json)
+    stream = sys.stderr if arguments.json else sys.stdout
+    if form is DiffForm.PAGE:
+        Screen(stream).say(*_describe(change.warnings, as_name(Path(paths[-1]).name)))
+    shown = show_diff(draw_in_form(change, form, look_of(stream, os.environ)), form, stream)
+    if arguments.json:
+        print_json(
+            {"needs_explanation": bool(change.warnings), "findings": plain(change.findings), "diff": shown}
+        )
+    elif form is DiffForm.SCREEN:
+        Screen(stream).command("In a browser:", _again(arguments, "--html"))
+    return Exit.REFUSED if change.warnings else Exit.DONE
 
 
 def _is_image(name: str) -> bool:
@@ -88,14 +120,3 @@ def _describe(warnings: Sequence[Finding], name: str) -> tuple[Mark, str]:
     if not warnings:
         return Mark.UNKNOWN, _NOT_CLEARED
     return warnings[0].mark, f"{count_text(len(warnings), 'warning')} about {name}"
-
-
-def _draw(screen: Screen, findings: Sequence[Finding]) -> None:
-    for finding in findings[:_MAX_SHOWN_FINDINGS]:
-        screen.say(finding.mark, visible(finding.says), indent=GAP)
-        for quote in finding.quotes[:MAX_QUOTES]:
-            screen.quote(" ".join(quote.split()), indent=GAP * 2, max_lines=_MAX_QUOTED_LINES)
-        if more := finding.quotes[MAX_QUOTES:]:
-            screen.add(f"and {len(more):,} more", indent=GAP)
-    if rest := findings[_MAX_SHOWN_FINDINGS:]:
-        screen.say(rest[0].mark, f"and {len(rest):,} more", indent=GAP)

@@ -47,11 +47,11 @@ class PageFrame(Value):
 
 
 def render(template: str, frame: PageFrame, **values: object) -> bytes:
-    return _environment().get_template(f"{template}.html").render(frame=frame, **values).encode()
+    return environment().get_template(f"{template}.html").render(frame=frame, **values).encode()
 
 
 @cache
-def _environment() -> Environment:
+def environment() -> Environment:
     made = Environment(
         autoescape=True,
         auto_reload=False,

@@ -84,9 +84,7 @@ def _approve(
     which = "" if prefix is None else f" {request_option(request)}"
     check_approvable(review.files, desk.command(f"reject {release.word}{which} --why TEXT"))
     draft, despite = state_checks(desk, draft, review, consent), despite_words(review.warnings)
-    why = obtain_consent(
-        desk, f"Approve {subject}{approval_words([draft])}{despite}?", review.warnings, consent
-    )
+    why = obtain_consent(desk, f"Approve {subject}{approval_words([draft])}{despite}?", review, consent)
 
     sign_approval(agent, draft, review, why)
     forget_shown(desk, request)

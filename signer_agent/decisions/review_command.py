@@ -4,6 +4,7 @@
 from argparse import ArgumentParser, Namespace
 from typing import Final
 
+from quorumseal.cli.options import add_diff_options
 from quorumseal.cli.refusals import Exit
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import as_word
@@ -27,12 +28,14 @@ from signer_agent.review.review import Review, private_folder, review_case
 ABOUT: Final = """\
 Show what approve would show, and sign nothing.
 
-  quorumseal review widget@1.0 widget.tar.gz"""
+  quorumseal review widget@1.0 widget.tar.gz
+  quorumseal review widget@1.0 --diff     first the lines that changed"""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     add_file_options(parser)
+    add_diff_options(parser)
     parser.add_argument("--evidence-to", metavar="DIR", help="save the requester's evidence in a new folder")
     add_request_option(parser)
     add_agent_options(parser)
@@ -48,9 +51,21 @@ def run(arguments: Namespace) -> int:
             save_evidence(evidence, arguments.evidence_to)
         if case.ending is None:
             remember_shown(desk, case.request)
+        wants_diff, diff = arguments.diff or arguments.html or arguments.repository is not None, None
+        if wants_diff:
+            from signer_agent.review.diff import show_change
+
+            diff = show_change(
+                desk, review, as_page=arguments.html, as_json=desk.as_json, source=arguments.repository
+            )
         if desk.as_json:
             print_json(
-                {"record": plain(record), "request": case.request.digest, "findings": plain(review.findings)}
+                {
+                    "record": plain(record),
+                    "request": case.request.digest,
+                    "findings": plain(review.findings),
+                    "diff": diff,
+                }
             )
             return Exit.DONE
 
@@ -65,6 +80,8 @@ def run(arguments: Namespace) -> int:
         screen.line()
         if evidence and arguments.evidence_to is None:
             screen.command("Read the evidence:", desk.again(f"--evidence-to evidence-{release.version}"))
+        if review.has_change and not wants_diff:
+            screen.command("Read the change:", desk.again("--diff"))
         label, words = _next_step(review, sources, is_named=arguments.request is not None)
         screen.command(label, desk.command(words))
     return Exit.DONE

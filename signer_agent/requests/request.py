@@ -80,7 +80,7 @@ def ask_for(desk: Desk, wish: Wish, files: Files, consent: Consent, folder: str,
     # --why says what the release is for, and was written before the warnings were seen.
     excuse = consent.why if consent.yes or consent.despite else None
     why = obtain_consent(
-        desk, question, review.warnings, replace(consent, despite=consent.despite | _ASKED_FOR, why=excuse)
+        desk, question, review, replace(consent, despite=consent.despite | _ASKED_FOR, why=excuse)
     )
     request = earlier or send_request(agent, draft)
     approval, review = replace(approval, request=request.digest), replace(review, request=request)

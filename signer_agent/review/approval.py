@@ -150,8 +150,16 @@ def despite_words(warnings: Sequence[Finding]) -> str:
     return f", despite {count_text(len(warnings), 'warning')}" if warnings else ""
 
 
-def obtain_consent(desk: Desk, question: str, warnings: Sequence[Finding], consent: Consent) -> str | None:
+def obtain_consent(desk: Desk, question: str, review: Review, consent: Consent) -> str | None:
     """Return the reason, once the signer wants to sign what the screen shows."""
+
+    def show() -> None:
+        from signer_agent.review.diff import show_change
+
+        show_change(desk, review)
+        desk.screen.line(question)
+
+    warnings = review.warnings
     codes = {each.code for each in warnings}
     needs_why = consent.why is None and any(each.mark is Mark.ALARM for each in warnings)
     # At a terminal a yes is enough, but not for files that nobody looked at: that is too easily missed.
@@ -160,7 +168,7 @@ def obtain_consent(desk: Desk, question: str, warnings: Sequence[Finding], conse
     if unnamed or (needs_why and consent.yes):
         raise _warnings_refusal(desk, sorted(unnamed), needs_why=needs_why and consent.yes)
     desk.screen.line(question)
-    confirm(yes=consent.yes)
+    confirm(yes=consent.yes, show_change=show if review.has_change else None)
     if not needs_why:
         return consent.why
     desk.screen.line("Why is that acceptable? Colleagues and auditors read it.")

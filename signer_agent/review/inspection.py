@@ -3,6 +3,7 @@
 
 import hashlib
 import os
+import shutil
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from tempfile import NamedTemporaryFile, mkdtemp
@@ -23,7 +24,9 @@ from signer_agent.review.evidence import read_evidence
 from signer_agent.review.files import Files, usual_folders
 from signer_agent.signing.statements import now
 
+NO_COPY: Final = "The files changed, or there is no room for a copy"
 _PIECE_BYTES: Final = 1 << 20
+_MAX_KEPT_BYTES: Final = 256 << 20
 
 
 def inspect_release(
@@ -34,35 +37,73 @@ def inspect_release(
     modules: Sequence[str],
     folder: str,
 ) -> Inspection:
-    matching = [each for each in files.hashed if each.matches]
-    rule = agent.state.policy.find_rule(request.action, request.product)
     try:
-        sample = Sample(
-            product=request.product,
-            version=request.version,
-            requester=request.signer,
-            at=now(),
-            artifacts=_copy_artifacts(request, matching, folder),
-            evidence=_copy_evidence(request, evidence, folder),
-            checks=frozenset(check for need in (rule.quorum if rule else ()) for check in need.checks),
-            source=agent.state.terms.source_of(request.product),
-            baseline=_gather_baseline(agent, request, matching, folder),
-            memory=str(agent.home.inspected_folder),
-        )
+        sample = gather_sample(agent, request, files, evidence, folder)
     except (OSError, ExplainedError):
-        says = "The files changed, or there is no room for a copy: nothing was looked into"
-        return Inspection.unanswered(says)
+        return Inspection.unanswered(f"{NO_COPY}: nothing was looked into")
+    _keep_for_next_time(agent, sample)
     found = inspect(sample, modules)
     # A check of some of the files is no check of the release.
-    seen = {each.artifact for each in matching}.union(
+    seen = {each.artifact for each in files.hashed if each.matches}.union(
         *(each.requested.subjects for each in files.images if each.matches)
     )
     is_whole = seen == set(request.artifacts)
     return found if is_whole else replace(found, checks=frozenset())
 
 
+def gather_sample(
+    agent: Agent,
+    request: Request,
+    files: Files,
+    evidence: Mapping[str, bytes],
+    folder: str,
+    *,
+    for_reading: bool = False,
+) -> Sample:
+    """``for_reading`` it needs the earlier files themselves, and not what inspectors remember of them."""
+    matching = [each for each in files.hashed if each.matches]
+    rule = agent.state.policy.find_rule(request.action, request.product)
+    return Sample(
+        product=request.product,
+        version=request.version,
+        requester=request.signer,
+        at=now(),
+        artifacts=_copy_artifacts(request, matching, folder),
+        evidence=_copy_evidence(request, evidence, folder),
+        checks=frozenset(check for need in (rule.quorum if rule else ()) for check in need.checks),
+        source=agent.state.terms.source_of(request.product),
+        baseline=_gather_baseline(agent, request, matching, folder, for_reading=for_reading),
+        memory=str(agent.home.inspected_folder),
+    )
+
+
+def _keep_for_next_time(agent: Agent, sample: Sample) -> None:
+    """Of each product, keep the files last looked at and their baseline: the next diff needs either."""
+    both = (*sample.artifacts, *(sample.baseline.artifacts if sample.baseline else ()))
+    paths, kept = {each.sha256: each.path for each in both}, agent.home.packages_folder / sample.product
+    with suppress(OSError):
+        kept.mkdir(mode=0o700, parents=True, exist_ok=True)
+        for file in kept.iterdir():
+            if file.name not in paths:
+                file.unlink()
+        if sum(os.path.getsize(path) for path in paths.values() if path) <= _MAX_KEPT_BYTES:
+            for digest, path in paths.items():
+                if path and not (kept / digest).exists():
+                    shutil.copyfile(path, kept / "draft")
+                    os.replace(kept / "draft", kept / digest)
+
+
+def _find_kept(agent: Agent, product: str, artifacts: Sequence[Subject]) -> Iterator[HashedFile]:
+    for artifact in artifacts:
+        path = str(agent.home.packages_folder / product / artifact.digest.sha256.hex())
+        with suppress(OSError), open(path, "rb") as file:
+            yield HashedFile(
+                artifact=artifact, path=path, sha256=hashlib.file_digest(file, "sha256").digest()
+            )
+
+
 def _gather_baseline(
-    agent: Agent, request: Request, own: Sequence[HashedFile], folder: str
+    agent: Agent, request: Request, own: Sequence[HashedFile], folder: str, *, for_reading: bool
 ) -> Baseline | None:
     """What inspectors do not remember is looked for here, then where it was offered.  Its digest decides."""
     case = find_baseline(agent, request)
@@ -70,10 +111,13 @@ def _gather_baseline(
         return None
     last, memory = case.request, agent.home.inspected_folder
     wanted = [
-        each for each in last.artifacts if not each.uri and not os.path.exists(memory / _name(each).key)
+        each
+        for each in last.artifacts
+        if not each.uri and (for_reading or not os.path.exists(memory / _name(each).key))
     ]
     places = {os.path.dirname(each.path): None for each in own if not each.is_downloaded}
-    found = []
+    found = [each for each in _find_kept(agent, request.product, wanted) if each.matches]
+    wanted = [each for each in wanted if each not in {file.artifact for file in found}]
     for place in (*places, *usual_folders(agent.settings)):  # the new file may have the old one's name
         with suppress(ExplainedError):  # a link under the old name must not end the look into the new file
             hashed = find_artifacts(

@@ -1,6 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """What approvers are shown, and sign, when the inspector looks into a release."""
 
+import re
+
 import pytest
 
 from quorumseal.rules.notes import RequestNotes
@@ -104,3 +106,42 @@ def test_evidence_decides_its_checks_and_only_a_waiver_gets_past_one_that_fails(
             assert (
                 "despite 2 warnings" in people.run("alice", f"{approve} --despite tests-failed,waiver").text
             )
+
+
+def changed_lines(people: People, who: str = "bob") -> list[str]:
+    file, *_ = people.run(who, "review widget@1.1 --diff --json").json["diff"]["files"]
+    return [line["sign"] for hunk in file["hunks"] for line in hunk]
+
+
+def test_the_change_is_read_against_the_files_that_the_agent_kept_and_never_against_other_bytes(
+    people: People,
+) -> None:
+    people.office.release(artifacts=(subject("widget-1.0.tgz", OLD),))
+    ask_for_next(people)
+    people.build(NEW, "widget-1.0.tgz")
+    assert changed_lines(people) == ["+"]
+    assert "The release before is not on this machine" in people.run("bob", "review widget@1.1 --diff").text
+    people.build(OLD, "widget-1.0.tgz")
+    assert changed_lines(people) == ["-", "+"]
+    (people.folder / "widget-1.0.tgz").unlink()
+    assert changed_lines(people) == ["-", "+"]
+    for kept in (people.laptops.home("bob").packages_folder / "widget").iterdir():
+        kept.write_bytes(NEW)
+    assert changed_lines(people) == ["+"]
+
+
+def test_a_file_with_other_bytes_is_not_shown_as_the_release(people: People) -> None:
+    ask_for_next(people)
+    people.build(OLD, "widget-1.1.tgz")
+    shown = people.run("bob", "review widget@1.1 widget-1.1.tgz --diff").text
+    assert shown.startswith("! widget 1.1: 0 files")
+    assert "not on this machine with the requested bytes" in shown
+
+
+def test_d_at_the_prompt_shows_the_change_and_signs_nothing(people: People) -> None:
+    ask_for_next(people)
+    shown = people.refused("bob", "approve widget@1.1", "d", "", ends=3).text
+    assert re.search(r"(?s)Approve widget 1.1.*\+ │ .*node setup.js.*Approve widget 1.1", shown)
+    assert people.signers("1.1") == []
+    people.run("bob", "approve widget@1.1", "d", "yes", "Our own helper.")
+    assert people.signers("1.1") == ["bob"]

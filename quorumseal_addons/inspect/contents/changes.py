@@ -349,7 +349,7 @@ def _find_new_abilities(both: _Comparison) -> Iterator[Finding]:
 
 def _find_growth(both: _Comparison) -> Iterator[Finding]:
     grown = [
-        f"{name}: {_size_text(both.new.files[name].size)} (was {_size_text(both.before[name].size)})"
+        f"{name}: {size_text(both.new.files[name].size)} (was {size_text(both.before[name].size)})"
         for name in both.changed
         if name in both.old.files
         and both.new.files[name].size > 3 * both.before[name].size + 50_000
@@ -372,7 +372,7 @@ def _count(both: _Comparison) -> Iterator[Finding]:
     gone = len(both.old.files) - len(both.before)
     count = count_text(len(both.new.files), "file")
     files = f"{count}: {len(both.changed)} changed, {len(both.added)} new, {gone} gone"
-    sizes = f"{_size_text(_total(both.new))} (was {_size_text(_total(both.old))})"
+    sizes = f"{size_text(_total(both.new))} (was {size_text(_total(both.old))})"
     yield fact("files", f"{files}; {sizes}")
     closed = [
         name
@@ -384,7 +384,7 @@ def _count(both: _Comparison) -> Iterator[Finding]:
         yield Finding(code="not-looked-into", mark=Mark.UNKNOWN, says=text, quotes=tuple(closed))
 
 
-def _size_text(count: int) -> str:
+def size_text(count: int) -> str:
     if count >= 1e5:
         return f"{count / 1e6:.1f} MB"
     return f"{count / 1e3:.0f} kB" if count >= 1e3 else count_text(count, "byte")

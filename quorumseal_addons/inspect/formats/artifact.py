@@ -8,7 +8,7 @@ from mmap import mmap
 from typing import Final
 
 from quorumseal_addons.inspect.contents.inventory import ContainedFile, Format, Inventory
-from quorumseal_addons.inspect.formats.collection import Collection
+from quorumseal_addons.inspect.formats.collection import Collection, Sought
 from quorumseal_addons.inspect.formats.container_image import NotAnImageError, read_image
 from quorumseal_addons.inspect.formats.debian_package import MAGIC as DEB_MAGIC
 from quorumseal_addons.inspect.formats.debian_package import read_deb
@@ -49,13 +49,15 @@ def load_decoders() -> None:
     load_zstd()
 
 
-def read_artifact(descriptor: int, name: str, seconds: float, *, with_git_digests: bool) -> Inventory:
+def read_artifact(
+    descriptor: int, name: str, seconds: float, *, with_git_digests: bool, sought: Sought | None = None
+) -> Inventory:
     """Return what is inside a file, as far as it can be read."""
     size = os.lseek(descriptor, 0, os.SEEK_END)
     budget = Budget(size, seconds)
 
     def start(format_: Format) -> Collection:
-        return Collection(format_, budget, with_git_digests=with_git_digests)
+        return Collection(format_, budget, sought or Sought(), with_git_digests=with_git_digests)
 
     def open_unpacked() -> Iterator[bytes]:
         return unpack(read_part(descriptor, 0, size), budget)

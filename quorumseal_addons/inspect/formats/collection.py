@@ -21,10 +21,25 @@ _PROGRAMS: Final = re.compile(
 """Machine code and byte code.  A Java class is none: every jar is full of them."""
 
 
+class Sought:
+    """Files whose contents are wanted, wherever they stand.  An earlier reading has found their digests."""
+
+    def __init__(self, files: Iterable[ContainedFile] = ()) -> None:
+        self._digests = {file.digest: file.size for file in files}
+        self.sizes = set(self._digests.values())
+        self.found = dict[str, bytes]()
+
+    def offer(self, digest: str, content: bytes) -> None:
+        if self._digests.get(digest) == len(content):
+            self.found[digest] = content
+
+
 class Collection:
     """The files that were read so far, by name."""
 
-    def __init__(self, format_: Format, budget: Budget, *, with_git_digests: bool = False) -> None:
+    def __init__(
+        self, format_: Format, budget: Budget, sought: Sought, *, with_git_digests: bool = False
+    ) -> None:
         self.format = format_
         self.files = dict[str, ContainedFile]()
         self.texts = dict[str, str]()
@@ -35,8 +50,8 @@ class Collection:
         self.duplicates = set[str]()
         self.unread = set[str]()
         self.incomplete = ""
-        self.budget = budget
-        self._with_git_digests = with_git_digests
+        self.budget, self.sought = budget, sought
+        self.with_git_digests = with_git_digests
 
     @property
     def in_system(self) -> bool:
@@ -60,9 +75,10 @@ class Collection:
         self.budget.spend_file()
         decides = decides_what_runs(name, in_system=self.in_system)
         keeps_text = decides and self.budget.has_room_for_text(size)
+        is_kept = keeps_text or size in self.sought.sizes
         digest, text, facts = hashlib.sha256(), b"", CodeFacts(self.abilities)
         git_digest = None
-        if self._with_git_digests:
+        if self.with_git_digests:
             git_digest = hashlib.sha1(b"blob %d\0" % size, usedforsecurity=False)
         code, head, read = is_code(name), b"", 0
         for data in chunks:
@@ -73,7 +89,7 @@ class Collection:
                 facts.learn(data)
             if git_digest:
                 git_digest.update(data)
-            if keeps_text:
+            if is_kept:
                 text += data
         if read != size:
             raise UnreadableError("one of its files has another size than it says")
@@ -91,6 +107,8 @@ class Collection:
         )
         if len(self.addresses) < MAX_ADDRESSES and not is_test(name):
             self.addresses |= facts.addresses
+        if is_kept:
+            self.sought.offer(digest.hexdigest(), text)
         if keeps_text:
             self.texts[name] = text.decode("utf-8", "replace").removeprefix("\ufeff")  # as npm does
         elif decides:

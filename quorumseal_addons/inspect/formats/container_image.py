@@ -80,7 +80,9 @@ def read_image(stream: Stream, found: Collection) -> None:
 
 
 def _read_layer(stream: Stream, found: Collection) -> UnpackedLayer:
-    layer = UnpackedLayer(Collection(Format.IMAGE, found.budget))
+    layer = UnpackedLayer(
+        Collection(Format.IMAGE, found.budget, found.sought, with_git_digests=found.with_git_digests)
+    )
     for entry in read_entries(stream):
         name = layer.found.read_name(entry.name)
         folder, _, base = name.rpartition("/")

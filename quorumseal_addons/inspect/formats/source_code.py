@@ -72,7 +72,7 @@ class CodeFacts:
         self._measure_lines(data)
         code = self._end + data  # an address may begin in one piece and end in the next
         self.addresses.update(_find_addresses(code))
-        self._abilities |= _find_abilities(code, self._abilities)
+        self._abilities |= find_abilities(code, self._abilities)
         self.has_hidden_text = self.has_hidden_text or _has_hidden_text(code)
         self._end = data[-_OVERLAP_BYTES:]
 
@@ -101,7 +101,7 @@ def _find_addresses(code: bytes) -> Iterator[str]:
                 yield host
 
 
-def _find_abilities(code: bytes, known: Collection[str]) -> set[str]:
+def find_abilities(code: bytes, known: Collection[str]) -> set[str]:
     """Return what a piece of code can do that attacks need, but for what is known: searching takes time."""
     return {ability for ability, has in _ABILITIES.items() if ability not in known and has(code)}
 

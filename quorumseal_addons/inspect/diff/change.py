@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What differs between two releases.  Names and lines are foreign text."""
+
+from collections.abc import Iterator
+from enum import StrEnum, unique
+from typing import Final
+
+from quorumseal.record.findings import Finding
+from quorumseal.record.marks import Mark
+from quorumseal.terminal.words import count_text
+from quorumseal.value import Value
+
+MAX_LINE_CHARS: Final = 1_000
+"""A longer line is minified, or made to hide something."""
+NOT_JUDGED: Final = "From the packages themselves. No program judged what the code does."
+
+
+@unique
+class Fate(StrEnum):
+    """What became of a file."""
+
+    NEW = "new"
+    CHANGED = "changed"
+    REMOVED = "removed"
+
+
+class Line(Value, kw_only=False):
+    """One line of a file, with its end."""
+
+    sign: str
+    """``+``, ``-``, or a space for a line that stays."""
+    number: int
+    """In the new file; of a line that goes, that of the next."""
+    text: str
+    too_long: int = 0
+    """The length of a line whose text is left out."""
+    warnings: tuple[Finding, ...] = ()
+
+
+class ChangedFile(Value):
+    """A file that one release has and the other has not, or has with other bytes."""
+
+    name: str
+    change: Fate
+    hunks: tuple[tuple[Line, ...], ...] = ()
+    unread: str | None = None
+    """Why it, or a part of it, was not looked into."""
+    is_whole: bool = False
+    """Whether it is shown as if it were new, for want of its earlier text."""
+    lacks_source: bool = False
+    """Whether a repository was named, and does not have these bytes."""
+    warnings: tuple[Finding, ...] = ()
+    """Those that name it, or point to one of its lines."""
+
+    @property
+    def mark(self) -> Mark:
+        calmest = Mark.UNKNOWN if self.unread else Mark.FACT
+        return min([calmest, *(each.mark for each in self.warnings)], key=lambda each: each.rank)
+
+    @property
+    def lines(self) -> Iterator[Line]:
+        return (line for hunk in self.hunks for line in hunk)
+
+    def count(self, sign: str) -> int:
+        return sum(line.sign == sign for line in self.lines)
+
+    @property
+    def summary(self) -> str:
+        """``new, +9``, or ``+3 -2``."""
+        counts = " ".join(f"{sign}{count:,}" for sign in "+-" if (count := self.count(sign)))
+        return ", ".join(filter(None, ["" if self.change is Fate.CHANGED else self.change, counts]))
+
+    @property
+    def remarks(self) -> Iterator[tuple[Mark, str]]:
+        """What stands between its name and its lines."""
+        in_lines = {each for line in self.lines for each in line.warnings}
+        yield from ((each.mark, each.says) for each in self.warnings if each not in in_lines)
+        if self.unread:
+            yield Mark.UNKNOWN, f"Not looked into: {self.unread}"
+        if self.lacks_source:
+            yield Mark.FACT, "The repository does not have this"
+        if self.is_whole:
+            yield Mark.FACT, "Shown whole: its earlier text is not at hand"
+
+
+class Change(Value):
+    """The files in the order in which they should be read."""
+
+    title: str
+    findings: tuple[Finding, ...]
+    files: tuple[ChangedFile, ...]
+
+    @property
+    def warnings(self) -> list[Finding]:
+        return sorted((each for each in self.findings if each.is_warning), key=lambda each: each.mark.rank)
+
+    @property
+    def mark(self) -> Mark:
+        """Never a calm one."""
+        return self.warnings[0].mark if self.warnings else Mark.UNKNOWN
+
+    @property
+    def summary(self) -> str:
+        added, gone = (sum(each.count(sign) for each in self.files) for sign in "+-")
+        unread = sum(each.unread is not None for each in self.files)
+        counts = f"{count_text(len(self.files), 'file')}, +{added:,} -{gone:,} lines"
+        return f"{counts}; {unread:,} not looked into" if unread else counts

@@ -1,0 +1,170 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds the files in which packages differ, and reads them again for their texts."""
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Final
+
+from quorumseal.record.findings import Finding
+from quorumseal.value import Value, replace
+from quorumseal_addons.inspect.contents.changes import size_text
+from quorumseal_addons.inspect.contents.inventory import ContainedFile, Inventory
+from quorumseal_addons.inspect.contents.reader import compare_inventories, read_contents, read_inventory
+from quorumseal_addons.inspect.contents.source_files import SourceFiles
+from quorumseal_addons.inspect.diff.change import Change, ChangedFile, Fate
+from quorumseal_addons.inspect.diff.lines import MAX_LINES, compare_texts
+from quorumseal_addons.inspect.diff.places import HIDDEN_CHARACTERS, Places
+from quorumseal_addons.inspect.findings import place_finding, warning
+from quorumseal_addons.inspect.formats.deciding_files import decides_what_runs
+from quorumseal_addons.inspect.formats.source_code import is_code, is_test
+
+MAX_FILES: Final = 5_000
+MAX_FILE_BYTES: Final = 2 << 20
+MAX_READ_BYTES: Final = 8 << 20
+"""Of one package."""
+MAX_SHOWN_CHARS: Final = 4 << 20
+"""Of all together.  A line counts as if it had some more:"""
+_CHARS_OF_A_LINE: Final = 30
+
+
+class Package(Value):
+    """An artifact, and what is inside."""
+
+    name: str
+    inventory: Inventory
+    path: str | None
+    """None if only its inventory is remembered."""
+
+    @classmethod
+    def open(cls, path: str, name: str, source: SourceFiles | None, until: float) -> "Package":
+        inventory = read_inventory(path, name, until=until, with_git_digests=source is not None)
+        return cls(name=name, inventory=inventory, path=path)
+
+    def read(self, names: Iterable[str], until: float) -> Mapping[str, bytes]:
+        """Return the contents of these files, the first ones first, as far as there is room."""
+        files, wanted, room = self.inventory.files, dict[str, ContainedFile](), MAX_READ_BYTES
+        for name in (each for each in names if each in files):
+            if not files[name].is_program and files[name].size <= min(room, MAX_FILE_BYTES):
+                wanted[name], room = files[name], room - files[name].size
+        found = read_contents(self.path, self.name, wanted.values(), until=until) if self.path else {}
+        texts = {name: found[file.digest] for name, file in wanted.items() if file.digest in found}
+        return texts | {
+            name: f"a link to {file.link}\n".encode() for name, file in wanted.items() if file.link
+        }
+
+
+class ChangeReader:
+    """Collects the change of a release, artifact by artifact."""
+
+    def __init__(self, source: SourceFiles | None, *, until: float) -> None:
+        self.findings = list[Finding]()
+        self._files = list[ChangedFile]()
+        self._source, self._known, self._until = source, set((source or {}).values()), until
+        self._room, self._left_out = MAX_SHOWN_CHARS, 0
+
+    def add(self, old: Package | None, new: Package, *, place: str | None = None) -> None:
+        """Add two packages; ``place`` tells them from others."""
+        before = old.inventory if old else None
+        findings = compare_inventories(before, new.inventory, until=self._until, source=self._source)
+        self.findings += [place_finding(each, place) if place else each for each in findings]
+        files = [*self._list_files(before.files if before else {}, new.inventory.files)]
+        places = Places(findings, [each.name for each in files])
+        files = [replace(each, warnings=tuple(dict.fromkeys(places.naming(each.name)))) for each in files]
+        files.sort(key=_order)
+        self._left_out += len(files[MAX_FILES - len(self._files) :])
+        files = files[: MAX_FILES - len(self._files)]
+
+        names = [each.name for each in files if each.change is not Fate.REMOVED]
+        old_texts, new_texts = old.read(names, self._until) if old else {}, new.read(names, self._until)
+        for file in files:
+            if file.change is not Fate.REMOVED:
+                sizes = [
+                    each.files[file.name]
+                    for each in (new.inventory, before)
+                    if each and file.name in each.files
+                ]
+                file = self._fill(file, old_texts.get(file.name), new_texts.get(file.name), sizes, places)
+            self._files.append(replace(file, name=f"{place}: {file.name}") if place else file)
+
+    def finish(self, title: str) -> Change:
+        findings = [*self.findings]
+        if self._left_out:
+            findings.append(
+                warning("too-many-files", f"{self._left_out:,} more files differ, and are not shown")
+            )
+        if hiding := [each.name for each in self._files if HIDDEN_CHARACTERS in each.warnings]:
+            findings.append(replace(HIDDEN_CHARACTERS, quotes=tuple(hiding)))
+        return Change(title=title, findings=tuple(findings), files=tuple(sorted(self._files, key=_order)))
+
+    def _list_files(
+        self, old: Mapping[str, ContainedFile], new: Mapping[str, ContainedFile]
+    ) -> Iterator[ChangedFile]:
+        for name, file in new.items():
+            if name not in old or _installed(old[name]) != _installed(file):
+                lacks_source = self._source is not None and file.git_digest not in self._known
+                yield ChangedFile(
+                    name=name, change=Fate.CHANGED if name in old else Fate.NEW, lacks_source=lacks_source
+                )
+        yield from (ChangedFile(name=name, change=Fate.REMOVED) for name in old if name not in new)
+
+    def _fill(
+        self,
+        file: ChangedFile,
+        old: bytes | None,
+        new: bytes | None,
+        both: Sequence[ContainedFile],
+        places: Places,
+    ) -> ChangedFile:
+        """Return a file with its lines, or with the reason why it has none.  ``both`` begins with the new."""
+        size = size_text(both[0].size) + "".join(f" (was {size_text(each.size)})" for each in both[1:])
+        if both[0].is_program or (new is not None and _is_binary(file.name, new)):
+            return replace(file, unread=f"binary, {size}")
+        if both[0].size > MAX_FILE_BYTES or (new is not None and new.count(b"\n") > MAX_LINES):
+            return replace(file, unread=f"too large, {size}")
+        no_room = replace(file, unread=f"there is no room or time for more, {size}")
+        if new is None or self._room <= 0:
+            return no_room
+        if old is not None and (_is_binary(file.name, old) or old.count(b"\n") > MAX_LINES):
+            old = None
+        hunks = compare_texts(old or b"", new, until=self._until)
+        cost = sum(len(line.text) + _CHARS_OF_A_LINE for hunk in hunks for line in hunk)
+        if cost > self._room:
+            return no_room
+        self._room -= cost
+        file = replace(file, hunks=tuple(tuple(map(places.point_to, hunk)) for hunk in hunks))
+        is_minified = any(line.too_long and line.sign == "+" for line in file.lines)
+        return replace(
+            file,
+            unread="lines that are minified, or too long to read" if is_minified else None,
+            is_whole=old is None and file.change is Fate.CHANGED,
+            warnings=tuple(
+                dict.fromkeys([*file.warnings, *(each for line in file.lines for each in line.warnings)])
+            ),
+        )
+
+
+def read_files(paths: Sequence[str], source: SourceFiles | None, *, until: float) -> Change:
+    """Return the change between two files; of one alone, everything is new."""
+    *before, new = packages = [Package.open(path, Path(path).name, source, until) for path in paths]
+    reader = ChangeReader(source, until=until)
+    reader.add(before[0] if before else None, new)
+    return reader.finish(" to ".join(each.name for each in packages))
+
+
+def _installed(file: ContainedFile) -> tuple[str, str, bool]:
+    return file.digest, file.link, file.is_set_uid
+
+
+def _is_binary(name: str, content: bytes) -> bool:
+    """A zero in a comment must not hide code."""
+    return b"\0" in content and not is_code(name) and not content.startswith(b"#!")
+
+
+def _order(file: ChangedFile) -> tuple[bool, int, tuple[bool, ...], str]:
+    """What the repository lacks, then the worst; what decides what runs, code, the rest, and what is gone."""
+    kinds = (
+        file.change is Fate.REMOVED,
+        not decides_what_runs(file.name, in_system=False),
+        is_test(file.name) or not is_code(file.name),
+    )
+    return not file.lacks_source, file.mark.rank, kinds, file.name

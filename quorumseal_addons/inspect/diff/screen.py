@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A change at the terminal.  Each line of a file has a fence, which its text cannot contain."""
+
+import json
+from io import StringIO
+from typing import Final
+
+from quorumseal.seams.diffs import DiffForm
+from quorumseal.terminal.foreign_text import as_name, visible
+from quorumseal.terminal.layout import GAP, Look, break_word, columns
+from quorumseal.terminal.screen import Screen
+from quorumseal.value import plain
+from quorumseal_addons.inspect.diff.change import NOT_JUDGED, Change, ChangedFile, Line
+from quorumseal_addons.inspect.findings_screen import draw_findings
+
+_FENCE, _GOES_ON = " │ ", " ┆ "
+_ENDS: Final = {"\r\n": "␍", "\n": "", "": "⟨no line end⟩"}
+_TINTS: Final = {"+": "94", "-": "2"}
+"""Green is for what was proved."""
+
+
+def draw_change(change: Change, look: Look) -> str:
+    text = StringIO()
+    screen = Screen(text, look)
+    screen.say(change.mark, f"{visible(change.title)}: {change.summary}")
+    screen.add(NOT_JUDGED)
+    draw_findings(screen, change.warnings)
+    for file in change.files:
+        screen.line()
+        _draw_name(screen, file, look)
+        for mark, says in file.remarks:
+            screen.say(mark, visible(says), indent=GAP)
+        for hunk in file.hunks:
+            if hunk[0].number > 1:
+                text.write(look.tint(f"{GAP}line {hunk[0].number}", "2") + "\n")
+            for line in hunk:
+                text.write(_draw_line(line, look))
+                for each in line.warnings:
+                    screen.say(each.mark, visible(each.says), indent=GAP)
+    return text.getvalue() + "\n"
+
+
+def _draw_name(screen: Screen, file: ChangedFile, look: Look) -> None:
+    name = ": ".join(map(as_name, file.name.split(": ", 1)))
+    room = look.width - len(GAP) - columns(name) - len(file.summary)
+    screen.say(file.mark, (name + " " * max(room, len(GAP)) + file.summary).rstrip())
+
+
+def _draw_line(line: Line, look: Look) -> str:
+    """A long line goes on below, with all its spaces: nothing can be pushed out of sight."""
+    parts = break_word(line_text(line), look.width - len(line.sign + _FENCE))
+    rows = (line.sign + (_GOES_ON if number else _FENCE) + part for number, part in enumerate(parts))
+    return "".join(look.tint(row, _TINTS.get(line.sign)) + "\n" for row in rows)
+
+
+def line_text(line: Line) -> str:
+    if line.too_long:
+        return f"⟨a line of {line.too_long:,} characters⟩"
+    end, sign = next(each for each in _ENDS.items() if line.text.endswith(each[0]))
+    text = line.text.removesuffix(end).expandtabs(4)
+    return visible(text, limit=len(text)) + sign
+
+
+def draw_in_form(change: Change, form: DiffForm, look: Look) -> str:
+    if form is DiffForm.PAGE:
+        from quorumseal_addons.inspect.diff.page import draw_page
+
+        return draw_page(change)
+    return json.dumps(plain(change.files)) if form is DiffForm.JSON else draw_change(change, look)

@@ -1,0 +1,24 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Findings at the terminal, before they are shortened for an approval."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from quorumseal.record.findings import MAX_QUOTES, Finding
+from quorumseal.terminal.foreign_text import visible
+from quorumseal.terminal.layout import GAP
+from quorumseal.terminal.screen import Screen
+
+_MAX_SHOWN_FINDINGS: Final = 20
+_MAX_QUOTED_LINES: Final = 4
+
+
+def draw_findings(screen: Screen, findings: Sequence[Finding]) -> None:
+    for finding in findings[:_MAX_SHOWN_FINDINGS]:
+        screen.say(finding.mark, visible(finding.says), indent=GAP)
+        for quote in finding.quotes[:MAX_QUOTES]:
+            screen.quote(" ".join(quote.split()), indent=GAP * 2, max_lines=_MAX_QUOTED_LINES)
+        if more := finding.quotes[MAX_QUOTES:]:
+            screen.add(f"and {len(more):,} more", indent=GAP)
+    if rest := findings[_MAX_SHOWN_FINDINGS:]:
+        screen.say(rest[0].mark, f"and {len(rest):,} more", indent=GAP)

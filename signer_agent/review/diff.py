@@ -1,0 +1,32 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lets a signer read the change: the release's files on this machine, beside those of the release before."""
+
+import os
+import sys
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.seams.diffs import DiffForm, DiffWish, ask_for_diff, show_diff
+from quorumseal.terminal.layout import look_of
+from signer_agent.releases.desk import Desk
+from signer_agent.review.inspection import NO_COPY, gather_sample
+from signer_agent.review.review import Review, private_folder
+
+
+def show_change(
+    desk: Desk, review: Review, *, as_page: bool = False, as_json: bool = False, source: str | None = None
+) -> object:
+    """Return what the command's JSON says of it."""
+    if not review.request.action.releases:
+        reason = f"A request to {review.request.action} has no change to read"
+        raise ExplainedError("usage.arguments", reason, "Review it without that option.")
+    stream = sys.stderr if desk.as_json else sys.stdout
+    look, form = look_of(stream, os.environ), DiffForm.asked(as_page=as_page, as_json=as_json)
+    with private_folder() as folder:
+        try:
+            sample = gather_sample(desk.agent, review.request, review.files, {}, folder, for_reading=True)
+        except OSError:
+            raise ExplainedError("review.diff", NO_COPY, "Try again.") from None
+        drawn = ask_for_diff(
+            DiffWish(sample=sample, form=form, width=look.width, colour=look.colour, source=source)
+        )
+    return show_diff(drawn, form, stream)
