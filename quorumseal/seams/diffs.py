@@ -94,7 +94,7 @@ def _page(text: str, stream: TextIO) -> None:
                 shlex.split(os.environ.get("PAGER", "less -R")),
                 input=text.encode(),
                 stdout=stream,
-                env={"LESS": "FRX", "LESSCHARSET": "utf-8", **os.environ},
+                env={"LESS": "FRXPsSpace goes on, q leaves", "LESSCHARSET": "utf-8", **os.environ},
                 check=True,
             )
             return

@@ -68,7 +68,7 @@ class ChangedFile(Value):
     def summary(self) -> str:
         """``new, +9``, or ``+3 -2``."""
         counts = " ".join(f"{sign}{count:,}" for sign in "+-" if (count := self.count(sign)))
-        return ", ".join(filter(None, ["" if self.change is Fate.CHANGED else self.change, counts]))
+        return ", ".join(filter(None, ["" if counts and self.change is Fate.CHANGED else self.change, counts]))
 
     @property
     def remarks(self) -> Iterator[tuple[Mark, str]]:
