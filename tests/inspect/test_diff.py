@@ -212,7 +212,7 @@ def test_what_nobody_can_read_is_listed_as_not_looked_into(
 
 def test_a_long_line_hides_no_other_line_of_its_file(tmp_path: Path) -> None:
     _, screen = with_file(tmp_path, "a.txt", "x" * 2_000 + "\nsteal()\n")
-    assert "+ │ ⟨a line of 2,001 characters⟩\n+ │ steal()\n" in screen
+    assert "xxx⟨… 2,001 characters⟩\n+ │ steal()\n" in screen
 
 
 def test_a_flood_leaves_the_alarming_file_in_view_and_is_counted(

@@ -33,7 +33,7 @@ class Line(Value, kw_only=False):
     """In the new file; of a line that goes, that of the next."""
     text: str
     too_long: int = 0
-    """The length of a line whose text is left out."""
+    """The length of a line of which this is only the beginning."""
     warnings: tuple[Finding, ...] = ()
 
 
@@ -68,7 +68,9 @@ class ChangedFile(Value):
     def summary(self) -> str:
         """``new, +9``, or ``+3 -2``."""
         counts = " ".join(f"{sign}{count:,}" for sign in "+-" if (count := self.count(sign)))
-        return ", ".join(filter(None, ["" if counts and self.change is Fate.CHANGED else self.change, counts]))
+        return ", ".join(
+            filter(None, ["" if counts and self.change is Fate.CHANGED else self.change, counts])
+        )
 
     @property
     def remarks(self) -> Iterator[tuple[Mark, str]]:

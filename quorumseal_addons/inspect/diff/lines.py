@@ -13,6 +13,7 @@ MAX_LINES: Final = 30_000
 """Of one file: the search for a common part can take their square."""
 _MAX_SECONDS: Final = 2.0
 _LINES_AROUND: Final = 3
+_BEGINNING_CHARS: Final = 120
 _LINE: Final = re.compile(r".*\n|.+")
 """Only a line feed ends it."""
 
@@ -50,4 +51,5 @@ def _lines_of(
 
 
 def _line(sign: str, number: int, text: str) -> Line:
-    return Line(sign, number, "", len(text)) if len(text) > MAX_LINE_CHARS else Line(sign, number, text)
+    is_long = len(text) > MAX_LINE_CHARS
+    return Line(sign, number, text[:_BEGINNING_CHARS], len(text)) if is_long else Line(sign, number, text)

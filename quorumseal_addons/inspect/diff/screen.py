@@ -54,11 +54,9 @@ def _draw_line(line: Line, look: Look) -> str:
 
 
 def line_text(line: Line) -> str:
-    if line.too_long:
-        return f"⟨a line of {line.too_long:,} characters⟩"
     end, sign = next(each for each in _ENDS.items() if line.text.endswith(each[0]))
     text = line.text.removesuffix(end).expandtabs(4)
-    return visible(text, limit=len(text)) + sign
+    return visible(text, limit=len(text)) + (f"⟨… {line.too_long:,} characters⟩" if line.too_long else sign)
 
 
 def draw_in_form(change: Change, form: DiffForm, look: Look) -> str:
