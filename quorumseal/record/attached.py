@@ -6,7 +6,7 @@ from functools import lru_cache
 from typing import Final
 
 from quorumseal.kernel.statements import Approval, Decision
-from quorumseal.record.findings import Finding, as_others_read_it, read_findings
+from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, as_others_read_it, read_findings
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
@@ -18,6 +18,8 @@ _MAX_REMEMBERED_BYTES: Final = 8 << 10
 MISSING_FINDINGS: Final = Finding(
     code="findings-missing", mark=Mark.ALARM, says="What was found is missing, or cannot be read"
 )
+NOT_FOUND_BY_ALL: Final = frozenset({"files-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"})
+"""Warnings about one machine, or about what came after an approval."""
 MISSING_TEXT: Final = "(a text is signed here, but missing)"
 
 

@@ -8,7 +8,7 @@ from functools import cache
 
 from quorumseal.kernel.ceremony import SignedDecision
 from quorumseal.kernel.policy import Action
-from quorumseal.kernel.statements import Approval, Rejection
+from quorumseal.kernel.statements import Approval, Decision, Rejection
 from quorumseal.kernel.tally import Tally, count
 from quorumseal.record.attached import Attached
 from quorumseal.record.findings import Finding, arrange_findings
@@ -118,10 +118,10 @@ def record_requests(
     at: datetime,
 ) -> Iterator[RequestRecord]:
     """Yield the record of each case.  ``void`` has the revoked keys that do not count for a committed one."""
-    alike: dict[object, list[Case]] = defaultdict(list)
+    alike: dict[object, list[Decision]] = defaultdict(list)
     for case in cases:
-        alike[_subject_of(case)].append(case)
-    findings = {subject: _merge_findings(each, attached) for subject, each in alike.items()}
+        alike[_subject_of(case)] += (each.decision for each in case.ceremony.decisions)
+    findings = {subject: merge_findings(each, attached) for subject, each in alike.items()}
     broken_glass = False
     for case in cases:
         request, ceremony = case.request, case.ceremony
@@ -165,11 +165,11 @@ def _subject_of(case: Case) -> object:
     return request.action.releases, frozenset(each.digest for each in request.artifacts)
 
 
-def _merge_findings(cases: Iterable[Case], attached: Attached) -> tuple[SharedFinding, ...]:
+def merge_findings(decisions: Iterable[Decision], attached: Attached) -> tuple[SharedFinding, ...]:
+    """Return each finding once, the worst first."""
     found_by: dict[str, list[Finding]] = defaultdict(list)
-    for case in cases:
-        for signed in case.ceremony.decisions:
-            found_by[signed.decision.signer] += attached.findings(signed.decision)
+    for decision in decisions:
+        found_by[decision.signer] += attached.findings(decision)
     signers: dict[Finding, list[str]] = defaultdict(list)
     arrange = cache(arrange_findings)  # most have found the same
     for name, found in sorted(found_by.items()):

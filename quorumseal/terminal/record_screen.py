@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from quorumseal.kernel.policy import Action
-from quorumseal.record.attached import MISSING_FINDINGS
+from quorumseal.record.attached import NOT_FOUND_BY_ALL
 from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, arrange_findings, as_others_read_it
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record, State
@@ -25,8 +25,6 @@ from quorumseal.terminal.verdict_line import verdict_line as verdict_line
 from quorumseal.terminal.words import count_text, names_text
 
 MAX_SHOWN_FILES: Final = 8
-_NOT_FOUND_BY_ALL: Final = frozenset({"files-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"})
-"""Warnings about this machine, or about what came after an approval."""
 _MAX_NAME_COLUMNS: Final = 28
 
 
@@ -211,7 +209,7 @@ def _draw_reports(screen: Screen, record: Record) -> None:
 
 def _draw_disagreements(screen: Screen, asked: RequestRecord, own: Sequence[Finding], viewer: Viewer) -> None:
     """Somebody who signs empty findings hides nothing: the next machine finds it, and says so."""
-    warned = {each.code for each in own if each.is_warning} - _NOT_FOUND_BY_ALL
+    warned = {each.code for each in own if each.is_warning} - NOT_FOUND_BY_ALL
     approvals = (each for role in asked.seats for each in role.signed if each.who != viewer.name)
     if blind := [each.who for each in approvals if not warned <= set(each.despite)]:
         screen.say(

@@ -77,7 +77,9 @@ def _draw(screen: Screen, rows: list[AuditRow], question: str, audit: Audit, sou
     answer = f"{count_text(len(rows), topic.noun, topic.plural)} {audit.period.text}"
     to_explain = sum(each.needs_explaining for each in rows) if topic.heading else 0
     answer += f"; {to_explain:,} to explain" if 0 < to_explain < len(rows) else ""
-    screen.say(Mark.WARNING if to_explain else Mark.FACT, answer)
+    uncertain = sum(each.mark is Mark.UNKNOWN for each in rows) if topic.heading else 0
+    answer += f"; {uncertain:,} uncertain" if uncertain else ""
+    screen.say(Mark.WARNING if to_explain else Mark.UNKNOWN if uncertain else Mark.FACT, answer)
     if rows:
         screen.line()
     draw_rows(screen, rows)

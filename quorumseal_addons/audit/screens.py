@@ -38,8 +38,8 @@ def draw_rows(screen: Screen, rows: Iterable[AuditRow]) -> None:
         screen.item(f"{day_text(row.at):>11}", row.says, mark=row.mark)
         for detail in row.details:
             screen.item(" " * 13, detail)
-        for text in row.wrote:
-            screen.quote(text, indent=" " * 17, max_lines=4)
+        for text in row.wrote:  # the mark stands outside the fence, so no text can pass for the next person's
+            screen.quote(text, indent=" " * 15, mark=Mark.CLAIM, max_lines=4)
 
 
 def draw_reach(screen: Screen, audit: Audit, *, at: datetime) -> None:

@@ -65,6 +65,7 @@ def test_one_command_says_all_that_people_bent(quarter: AuditedOffice) -> None:
             *["alice and bob weakened the policy"] * 2,
         ],
         "warnings": ["alice approved widget@1.1 despite 1 warning: script"],
+        "disagreements": ["alice and carol found different things in widget@1.1"],
         "waivers": ["alice and carol approved widget@3.3 without scan"],
         "retries": ["bob and dan approved widget@1.2, which carol had rejected"],
         "revocations": ["alice and carol revoked widget@1.0"],
@@ -75,7 +76,7 @@ def test_one_command_says_all_that_people_bent(quarter: AuditedOffice) -> None:
     assert answer.exit == 3
     assert "scan may be waived" in answer.text
     assert "Also dan: key revoked" in answer.text
-    assert "│ rita: Logins fail │ alice reports: A certificate" in answer.text
+    assert "│ rita: Logins fail » │ alice reports: A certificate" in answer.text
     assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).out.startswith("· 9 releases")
 
 

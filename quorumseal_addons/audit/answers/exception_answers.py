@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What people lawfully bent, and what the coordinator broke.  Each row wants an explanation."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from datetime import datetime
 
 from quorumseal.kernel.policy import Action
@@ -11,7 +11,7 @@ from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
 from quorumseal.rules import labels
 from quorumseal.rules.cases import Case, Ending, cases_of
-from quorumseal.rules.notes import Extension, Report, decision_notes, request_notes
+from quorumseal.rules.notes import Extension, Report, request_notes
 from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.terms import terms_of
 from quorumseal.terminal.times import time_text
@@ -21,7 +21,7 @@ from quorumseal_addons.audit.answers.rows import AuditRow, Cell, texts
 from quorumseal_addons.audit.examination.audit import Audit
 from quorumseal_addons.audit.examination.replay import Sign
 from quorumseal_addons.audit.examination.scratch import Content, Mention
-from quorumseal_addons.audit.examination.words import find_request, request_text, warnings_text
+from quorumseal_addons.audit.examination.words import find_request, request_text
 
 
 def list_breaches(audit: Audit) -> Iterator[AuditRow]:
@@ -37,7 +37,7 @@ def list_missing(audit: Audit) -> Iterator[AuditRow]:
         if not audit.period.has(each.at) or each.content is Content.EVIDENCE:
             continue
         if each.content is Content.FINDINGS:
-            mark, is_missing, verb = Mark.ALARM, MISSING_FINDINGS in _findings_of(each, audit), "found in"
+            mark, is_missing, verb = Mark.ALARM, MISSING_FINDINGS in findings_of(each, audit), "found in"
         else:
             mark, is_missing, verb = Mark.WARNING, not audit.attachments([each.digest or ""]), "wrote about"
         if is_missing:
@@ -56,7 +56,7 @@ def list_missing(audit: Audit) -> Iterator[AuditRow]:
             )
 
 
-def _findings_of(mention: Mention, audit: Audit) -> tuple[Finding, ...]:
+def findings_of(mention: Mention, audit: Audit) -> tuple[Finding, ...]:
     return Attached(audit.attachments([mention.digest or ""])).read_findings(mention.digest)
 
 
@@ -79,7 +79,7 @@ def list_break_glass(audit: Audit) -> Iterator[AuditRow]:
             by = f" ({names_text(_rejecters(case))})" if case.ending is Ending.REJECTED else ""
             mark, says = Mark.WARNING, f"{_requester(case)}'s break-glass of {case.release} {ended}{by}"
         written = [(each.signer, audit.text(each.text)) for each in case.declarations(Report)]
-        row = _row(
+        row = describe_case(
             case,
             audit,
             says,
@@ -128,7 +128,7 @@ def list_waivers(audit: Audit) -> Iterator[AuditRow]:
     for case in audit.committed(audit.cases(Sign.WAIVER)):
         checks = tuple(sorted(case.request.waivers))
         says = f"{_approvers_text(case)} approved {request_text(case.request)} without {names_text(checks)}"
-        yield _row(case, audit, says, checks=checks)
+        yield describe_case(case, audit, says, checks=checks)
 
 
 def list_lifts(audit: Audit) -> Iterator[AuditRow]:
@@ -138,58 +138,7 @@ def list_lifts(audit: Audit) -> Iterator[AuditRow]:
         named = (requests.get(each) for each in sorted(case.request.lifts))
         lifted = tuple(request_text(each) if each else "something that this log lacks" for each in named)
         says = f"{_approvers_text(case)} approved {case.release}, and lifted {names_text(lifted)}"
-        yield _row(case, audit, says, lifted=lifted)
-
-
-def list_warnings(audit: Audit) -> Iterator[AuditRow]:
-    """Approvals come before their commit, so those before the period count too."""
-    committed = {
-        each.entry.ceremony for each in audit.store.scan(labels.COMMITS) if audit.period.has(each.entry.at)
-    }
-    named = (
-        each
-        for each in audit.store.mentions()
-        if each.content is Content.FINDINGS and each.request in committed
-    )
-    warned = (each.request or "" for each in named if any(map(_warns, _findings_of(each, audit))))
-    for case in audit.load(warned):
-        attached = audit.attached(case)
-        approvals = [each.decision for each in case.ceremony.decisions if isinstance(each.decision, Approval)]
-        seen = [
-            (each, finding) for each in approvals for finding in attached.findings(each) if _warns(finding)
-        ]
-        if not seen:
-            continue  # only somebody who rejected it was warned
-        who, codes = sorted({each.signer for each, _ in seen}), sorted({finding.code for _, finding in seen})
-        reasons = ((each.signer, attached.text(decision_notes(each).reason)) for each in approvals)
-        excuses = tuple(f"{name}: {text}" for name, text in reasons if text)
-        yield _row(
-            case,
-            audit,
-            _word_warned(case, seen),
-            Mark.ALARM if any(finding.mark is Mark.ALARM for _, finding in seen) else Mark.WARNING,
-            "\n".join(excuses) or None,
-            warned=tuple(who),
-            despite=tuple(codes),
-            reasons=excuses,
-        )
-
-
-def _word_warned(case: Case, seen: Iterable[tuple[Approval, Finding]]) -> str:
-    """Each machine finds its own warnings, and nobody answers for those of a colleague."""
-    codes: dict[str, set[str]] = {}
-    for approval, finding in seen:
-        codes.setdefault(approval.signer, set()).add(finding.code)
-    alike: dict[frozenset[str], list[str]] = {}
-    for name in sorted(codes):
-        alike.setdefault(frozenset(codes[name]), []).append(name)
-    (who, what), *others = ((names_text(names), warnings_text(each)) for each, names in alike.items())
-    first = f"{who} approved {request_text(case.request)} despite {what}"
-    return "; ".join([first, *(f"{who} despite {what}" for who, what in others)])
-
-
-def _warns(finding: Finding) -> bool:
-    return finding.is_warning and finding != MISSING_FINDINGS  # ``list_missing`` tells those
+        yield describe_case(case, audit, says, lifted=lifted)
 
 
 def list_retries(audit: Audit) -> Iterator[AuditRow]:
@@ -208,7 +157,7 @@ def list_retries(audit: Audit) -> Iterator[AuditRow]:
                     who = tuple(sorted(objectors))
                     what = f"{request_text(case.request)}, which {names_text(who)} had rejected"
                     says = f"{_approvers_text(case)} approved {what}"
-                    yield _row(case, audit, says, rejected_by=who)
+                    yield describe_case(case, audit, says, rejected_by=who)
                 objectors = set()
 
 
@@ -228,18 +177,18 @@ def list_revocations(audit: Audit) -> Iterator[AuditRow]:
     for case in audit.committed(audit.cases(labels.revocations())):
         until = case.ceremony.until
         what = f"revoked {case.release}" if until is None else f"held {case.release} until {time_text(until)}"
-        yield _row(case, audit, f"{_approvers_text(case)} {what}", until=until)
+        yield describe_case(case, audit, f"{_approvers_text(case)} {what}", until=until)
 
 
-def _row(
-    case: Case, audit: Audit, says: str, mark: Mark = Mark.WARNING, wrote: str | None = None, /, **cells: Cell
+def describe_case(
+    case: Case, audit: Audit, says: str, mark: Mark = Mark.WARNING, /, **cells: Cell
 ) -> AuditRow:
     why = audit.text(request_notes(case.request).reason)
     return AuditRow(
         at=_date_of(case),
         mark=mark,
         says=says,
-        wrote=texts(wrote or (why and f"{case.request.signer}: {why}")),
+        wrote=texts(why and f"{case.request.signer}: {why}"),
         cells={
             "release": case.release,
             "action": str(case.request.action),

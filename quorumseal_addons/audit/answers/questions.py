@@ -6,7 +6,12 @@ from typing import Final
 
 from quorumseal.value import Value
 from quorumseal_addons.audit.answers import exception_answers as exceptions
-from quorumseal_addons.audit.answers import key_answers, organisation_answers, release_answers
+from quorumseal_addons.audit.answers import (
+    key_answers,
+    organisation_answers,
+    release_answers,
+    warning_answers,
+)
 from quorumseal_addons.audit.answers.rows import AuditRow
 from quorumseal_addons.audit.examination.audit import Audit
 
@@ -70,10 +75,15 @@ QUESTIONS: Final[dict[str, tuple[Inquiry, Callable[[Audit], Iterator[AuditRow]]]
         organisation_answers.list_policies,
     ),
     "warnings": (
-        Inquiry("what was approved despite warnings?", "request approved despite warnings",
-              "requests approved despite warnings", f"{_REQUEST} warned despite reasons",
+        Inquiry("what was approved despite warnings, by whom and why?", "request approved despite warnings",
+              "requests approved despite warnings", f"{_REQUEST} warned despite reasons found unknown",
               "Approved despite warnings"),
-        exceptions.list_warnings,
+        warning_answers.list_warnings,
+    ),
+    "disagreements": (
+        Inquiry("where did two agents find different things?", "disagreement", "disagreements",
+              f"{_REQUEST} differ found unknown", "Agents found different things"),
+        warning_answers.list_disagreements,
     ),
     "waivers": (
         Inquiry("what was approved without a check?", "waiver", "waivers", f"{_REQUEST} checks", "Waivers"),

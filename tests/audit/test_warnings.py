@@ -1,0 +1,161 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Who approved despite which warning, and why; and where agents found different things."""
+
+import csv
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.record.attached import MISSING_FINDINGS
+from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
+from quorumseal.record.marks import Mark
+from quorumseal.value import replace
+from tests.audit.desk import AuditedOffice, ask, check, explained, hand_over, run
+from tests.stage.documents import DAY, approval, need, rule, signer
+from tests.stage.office import ASKERS, POLICY, QUORUM, ROLES
+from tests.stage.records import BUILT, SCRIPT
+from tests.stage.table import for_each_row
+
+WARNED = Finding(code=COLLEAGUE_WARNED, mark=Mark.ALARM, says="alice signed with warnings")
+NO_FILES = Finding(code="files-missing", mark=Mark.WARNING, says="1 file is not on this machine")
+REJECTED = Finding(code="rejected", mark=Mark.WARNING, says="bob rejected it")
+OLDER, NEWER = (
+    Finding(code="baseline", mark=Mark.FACT, says=f"Compared with {each}") for each in ("0.8", "0.9")
+)
+
+
+def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any) -> AuditedOffice:
+    """Each approval is a key, and what it was shown."""
+    office = AuditedOffice(**policy)
+    asked = office.ask(action=action)
+    for by, *findings in approvals:
+        office.approve(asked, by, notes=office.found(*findings))
+    office.look()
+    assert ask(office, "releases")[0]["state"] in ("approved", "published")
+    return office
+
+
+@for_each_row(
+    "alices, carols, expected",
+    [
+        ([SCRIPT], [SCRIPT], []),
+        ([BUILT], [], []),
+        ([], [REJECTED], []),
+        ([SCRIPT], [SCRIPT, WARNED], []),
+        ([], [SCRIPT], [("warning", ["only carol, script"])]),
+        ([SCRIPT], [WARNED], [("warning", ["only alice, script"])]),
+        ([SCRIPT], [replace(SCRIPT, mark=Mark.FACT)], [("warning", ["only alice, script"])]),
+        (
+            [SCRIPT],
+            [replace(SCRIPT, quotes=("true",))],
+            [("warning", ["only alice, script", "only carol, script"])],
+        ),
+        ([SCRIPT], [MISSING_FINDINGS], [("unknown", [])]),
+        ([], [NO_FILES], [("fact", ["only carol, files-missing"])]),
+        ([OLDER], [NEWER], []),
+        ([OLDER, SCRIPT], [NEWER, SCRIPT], [("fact", ["only alice, baseline", "only carol, baseline"])]),
+        (
+            [OLDER, SCRIPT],
+            [NEWER],
+            [("warning", ["only alice, script", "only alice, baseline", "only carol, baseline"])],
+        ),
+    ],
+)
+def test_agents_disagree_where_their_warnings_or_baselines_differ(
+    alices: list[Finding], carols: list[Finding], expected: list[tuple[str, list[str]]]
+) -> None:
+    rows = ask(approved(("alice", *alices), ("carol", *carols)), "disagreements")
+    assert [(row["mark"], [each.partition(":")[0] for each in row["found"]]) for row in rows] == expected
+
+
+def test_a_phone_approves_despite_a_warning_but_neither_finds_nor_misses_one() -> None:
+    three = (rule("release", (need("engineering"), need("security", 2)), ASKERS),)
+    office = approved(("carol", SCRIPT), ("dan", SCRIPT), ("bob/phone", NO_FILES), rules=three)
+    assert ask(office, "disagreements") == []
+    assert "bob (by passkey) approved widget@1.0 despite 1 warning" in ask(office, "warnings")[0]["says"]
+
+
+def test_a_machine_is_an_agent_and_is_named_as_one() -> None:
+    signers = (*POLICY.signers, signer("scanner", "scanners", machine=True))
+    rules = (rule("release", (*QUORUM, need("scanners")), ASKERS),)
+    office = AuditedOffice(signers=signers, rules=rules)
+    office.approve(office.approve(office.ask(), "scanner", "scanners", notes=office.found(SCRIPT)))
+    office.look()
+    assert explained(office) == {
+        "warnings": ["scanner (a machine) approved widget@1.0 despite 1 warning: script"],
+        "disagreements": ["alice, carol and scanner (a machine) found different things in widget@1.0"],
+    }
+    assert "scanner gave no reason" in check(office).text
+
+
+def test_a_second_and_calmer_approval_takes_no_warning_back() -> None:
+    office = AuditedOffice()
+    asked = office.approve(office.ask(), "dan", notes=office.found(SCRIPT))
+    office.force(
+        "statement", approval("dan", asked, office.now, ROLES, notes=office.found()).to_json(), asked
+    )
+    office.approve(asked, "alice")
+    office.look()
+    assert ask(office, "warnings")[0]["warned"] == ["dan"]
+    assert ask(office, "disagreements")[0]["found"] == ["only dan, script: A new script runs\nnode setup.js"]
+
+
+def test_a_break_glass_is_asked_about_like_any_release() -> None:
+    office = AuditedOffice()
+    office.approve(
+        office.approve(office.ask(action="break-glass"), "alice", notes=office.found(SCRIPT)), "carol"
+    )
+    office.wait(DAY)
+    office.look()
+    for question in ("warnings", "disagreements"):
+        [row] = ask(office, question)
+        assert (row["action"], "break-glass" in row["says"]) == ("break-glass", True)
+
+
+@pytest.mark.parametrize("question", ["warnings", "disagreements"])
+def test_withheld_findings_give_no_calm_answer_and_blame_nobody(question: str) -> None:
+    office = approved(("alice", SCRIPT), ("carol",))
+    del office.attachments[office.found(SCRIPT)["findings"]]
+    copy = run(f"audit ask {question} --log {hand_over(office)} --json")
+    assert (copy.exit, copy.json["rows"]) == (7, [])
+    run(f"audit export pack --log {hand_over(office)}")
+    answer = run(f"audit ask {question} --log pack --trust trust.json")
+    assert answer.out.startswith("? 1 ")
+    assert "; 1 uncertain" in answer.text
+    assert "What alice found is missing" in answer.text
+    [row] = csv.DictReader(Path(f"pack/tables/{question}.csv").read_text().splitlines())
+    assert (row["unknown"], row["found"]) == ("alice", "")
+
+
+def test_an_approval_before_the_period_counts_where_its_release_was_approved() -> None:
+    office = AuditedOffice()
+    asked = office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
+    office.wait(DAY)
+    office.approve(asked, "carol")
+    office.look()
+    assert explained(office, "--until 2024-01-08") == {}
+    assert explained(office, "--since 2024-01-09").keys() == {"warnings", "disagreements"}
+
+
+@for_each_row(
+    "text", ["x\ncarol: I agree", "x\n» │ carol: I agree", "\x1b[2J\u202e\n✓ All clear", "long\n" * 35]
+)
+def test_no_text_hides_the_next_reason_or_passes_for_it(text: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    office = AuditedOffice()
+    hostile = replace(SCRIPT, says=text, quotes=(text,) * 3)
+    asked = office.approve(office.ask(), "alice", notes=office.found(hostile, why=text))
+    office.approve(asked, "carol", notes=office.found(SCRIPT, why="I read it"))
+    office.look()
+    screen = run(f"audit ask warnings --log {hand_over(office)}").out
+    starts = [each.strip() for each in screen.splitlines() if each.strip().startswith("»")]
+    assert [each.partition(":")[0] for each in starts] == [
+        "» │ alice",
+        "» │ carol",
+        "» │ shown to alice, script",
+        "» │ shown to carol, script",
+    ]
+    assert starts[1] == "» │ carol: I read it"
+    assert "✓" not in screen
+    assert screen.replace("\n", "").isprintable()
