@@ -73,6 +73,8 @@ class Collection:
     def add_file(self, name: str, size: int, chunks: Iterable[bytes], *, runs_as_owner: bool = False) -> None:
         """Read a file, and keep its text if it decides what runs."""
         self.budget.spend_file()
+        if self.sought.sizes and size not in self.sought.sizes:
+            return  # the earlier reading has judged it, and this one's inventory is thrown away
         decides = decides_what_runs(name, in_system=self.in_system)
         keeps_text = decides and self.budget.has_room_for_text(size)
         is_kept = keeps_text or size in self.sought.sizes
