@@ -2,12 +2,13 @@
 """Measure `quorumseal compare` of two archives of 50 MB beside `gzip -t` of both, in turns.
 
 Processor time is that of the command with all its children.  Memory is given twice: the peak of the largest
-process, as the kernel counts it; and the most that all processes held together, in which a page that they
-share counts once.  That is sampled from Linux's /proc, in a run of its own, and may miss a short peak.
+process, as the kernel counts it; and the largest sum of the resident sizes of those alive together, in
+which a shared page counts in each.  That is sampled from /proc in a run of its own, and may miss a moment.
 One file in a hundred differs.  ``--deep`` takes five turns; ``--smallest`` only shows that this runs.
 """
 
 import gzip
+import re
 import subprocess
 import sys
 import sysconfig
@@ -25,6 +26,7 @@ from tests.inspect.archives import entry
 
 _COMPARE: Final = (str(Path(sys.executable).with_name("quorumseal")), "compare", "old.tgz", "new.tgz")
 _ANSWERED: Final = frozenset({0, 3})
+_READ_WHOLE: Final = re.compile(r" changed, 0 new, 0 gone|\A\? old.tgz to new.tgz: (?!0)")
 _CHANGED_ONE_IN: Final = 100
 _SAMPLE_SECONDS: Final = 0.005
 
@@ -74,21 +76,21 @@ def _measure_together(words: Sequence[str], folder: Path) -> float:
         while run.poll() is None:
             most = max(most, _family_kib(str(run.pid)))
             time.sleep(_SAMPLE_SECONDS)
-    if " changed, 0 new, 0 gone" not in (folder / "answer").read_text():
+    if not _READ_WHOLE.search((folder / "answer").read_text()):
         raise RuntimeError("the archives were not read to their ends, so the cost means nothing")
     return most / 1024
 
 
 def _family_kib(pid: str) -> int:
     with suppress(OSError, IndexError):  # it has just ended
-        own = Path(f"/proc/{pid}/smaps_rollup").read_text().partition("\nPss:")[2].split()[0]
+        own = Path(f"/proc/{pid}/status").read_text().partition("\nVmRSS:")[2].split()[0]
         return int(own) + sum(map(_family_kib, Path(f"/proc/{pid}/task/{pid}/children").read_text().split()))
     return 0
 
 
 def main(*, packed_bytes: int, turns: int) -> None:
     kinds: dict[str, Callable[[], Files]] = {"words": _words, "Python": _python, "binary": _binary}
-    commands = {"compare": _COMPARE}
+    commands = {"compare": _COMPARE, "--diff": (*_COMPARE, "--diff")}
     for kind, files in kinds.items():
         with TemporaryDirectory() as name:
             folder = Path(name)
