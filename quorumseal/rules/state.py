@@ -100,7 +100,7 @@ class Folded(Value):
 def begin(entry: Entry, store: Store, *, pinned: str | None, at: datetime) -> LogState:
     """Store an organisation's first entry, which must lead from the pinned root.
 
-    Who has pinned a later root passes None, reads on, and believes nothing before ``check_pinned``.
+    Who has pinned a later root passes None, reads on, and believes nothing until the log has that root.
     """
     require(entry.type is EntryType.POLICY, "log.policy")
     if pinned is None:
@@ -109,11 +109,6 @@ def begin(entry: Entry, store: Store, *, pinned: str | None, at: datetime) -> Lo
         require(first.previous is None, "root.chain")
         pinned = first.digest
     return _adopted(None, open_ledger(entry, pinned, at=at), entry).keep(store)
-
-
-def check_pinned(state: LogState, pinned: str) -> None:
-    """Refuse a log that has not yet reached the pinned root."""
-    require(pinned in state.signed.root_digests, "root.not_pinned")
 
 
 def advance(state: LogState, entry: Entry, store: Store, *, at: datetime) -> LogState:

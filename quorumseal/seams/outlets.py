@@ -4,20 +4,18 @@
 The log is its outbox, so the writer does nothing for it, and an outlet that is stuck stops no other.
 """
 
-import threading
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final, Protocol
 
 from quorumseal.rules.history import Logged
 from quorumseal.rules.proposals import Proposal
 from quorumseal.seams.calls import CallHandler
-from quorumseal.seams.host import Host, reporting
+from quorumseal.seams.host import Host
 from quorumseal.wire.link import Published
 
 MAX_PAUSE_SECONDS: Final = 60.0
 WAIT_SECONDS: Final = 1.0
-_BOOKMARK: Final = "bookmark"
 
 
 class OutletHost(Host, Protocol):
@@ -57,18 +55,3 @@ class OutletHost(Host, Protocol):
 
     def put_beside(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
         """Replace the folder ``RELEASE.ADD_ON`` wherever bundles are published; without files, remove it."""
-
-
-def follow(host: OutletHost, add_on: str, deliver: Callable[[Logged], None], stop: threading.Event) -> None:
-    """Deliver each entry in turn, again and again until that returns; after a crash, perhaps twice."""
-    pause = WAIT_SECONDS
-    while not stop.is_set():
-        with reporting(host, add_on):
-            start = int(host.recall(add_on, _BOOKMARK) or 0)
-            for logged in host.entries(start, wait_seconds=WAIT_SECONDS):
-                deliver(logged)
-                host.remember(add_on, _BOOKMARK, b"%d" % (logged.position + 1))
-                pause = WAIT_SECONDS
-            continue
-        stop.wait(pause)
-        pause = min(2 * pause, MAX_PAUSE_SECONDS)

@@ -21,7 +21,6 @@ from quorumseal.rules.state import (
     LogState,
     advance,
     begin,
-    check_pinned,
     outcomes_of,
     read_snapshot,
     write_snapshot,
@@ -87,10 +86,10 @@ def test_a_new_reader_and_a_snapshot_come_to_the_writers_state() -> None:
     office, store = busy_office(), MemoryStore()
     first, *others = (each.entry for each in office.store.entries)
     state = begin(first, store, pinned=None, at=office.now)
-    assert answer(check_pinned, state, office.state.root.digest) == "root.not_pinned"
+    assert office.state.root.digest not in state.signed.root_digests
     for entry in others:
         state = advance(state, entry, store, at=office.now)
-    check_pinned(state, office.state.root.digest)
+    assert office.state.root.digest in state.signed.root_digests
     assert reread(state, store) == office.state
     assert (state.ledger.outcomes, state.ledger.opened) == ((), {})
     assert answer(read_snapshot, write_snapshot(state), MemoryStore()) == "policy.unknown"

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An outlet gets each entry in turn, whatever goes wrong; and no add-on takes its host down."""
+"""An outlet reads the log and keeps its own notes; and no add-on takes its host down."""
 
 import sys
 import threading
@@ -13,9 +13,8 @@ from coordinator.publication.publisher import Publisher
 from coordinator.server.host import CoordinatorHost
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.cli.settings import reading_settings, require_known_tables
-from quorumseal.rules.history import Logged
 from quorumseal.seams.host import reporting, start_services
-from quorumseal.seams.outlets import OutletHost, follow
+from quorumseal.seams.outlets import OutletHost
 from tests.stage.served import Served
 
 
@@ -23,27 +22,15 @@ def host_of(served: Served) -> OutletHost:
     return CoordinatorHost(served.writer, Publisher(served.writer, ()), Path("coordinator.toml"))
 
 
-def tried_until_the_end(served: Served, add_on: str, *, failing_once: int | None = None) -> list[int]:
-    tried, stop = list[int](), threading.Event()
-
-    def deliver(logged: Logged) -> None:
-        tried.append(logged.position)
-        if logged.position == failing_once and tried.count(logged.position) == 1:
-            raise ConnectionError
-        if logged.position == served.state.size - 1:
-            stop.set()
-
-    follow(host_of(served), add_on, deliver, stop)
-    return tried
-
-
 @pytest.mark.slow
-def test_what_failed_is_delivered_again_and_each_outlet_goes_on_where_it_was(database_url: str) -> None:
+def test_an_outlet_reads_on_from_a_position_and_has_notes_of_its_own(database_url: str) -> None:
     with Served(database_url) as served:
-        assert tried_until_the_end(served, "mail", failing_once=1) == [0, 1, 1]
         served.ask()
-        assert tried_until_the_end(served, "mail") == [2]
-        assert tried_until_the_end(served, "registry") == [0, 1, 2]
+        assert [each.position for each in host_of(served).entries(1, wait_seconds=0)] == [1, 2]
+        for note in (b"first", b"second"):
+            host_of(served).remember("mail", "bookmark", note)
+        assert host_of(served).recall("mail", "bookmark") == b"second"
+        assert host_of(served).recall("registry", "bookmark") is None
 
 
 def test_a_service_that_is_missing_or_crashes_stops_no_other(

@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """The Merkle tree of RFC 9162, section 2.1.
 
-Verification follows the RFC step by step, with its names (``fn``, ``sn``, ``fr``, ``sr``).
+Verification follows the RFC step by step, with its names (``fn``, ``sn``).  There are no consistency proofs:
+whoever follows a log has all its entries.
 
 Only the roots of complete subtrees are stored, because they never change.  The hash of an incomplete subtree
-at the right edge is folded from them.  ``inclusion_nodes``, ``consistency_nodes`` and ``frontier_nodes`` list
+at the right edge is folded from them.  ``inclusion_nodes`` and ``frontier_nodes`` list
 the stored nodes that a proof needs, so that one query can fetch them.
 """
 
@@ -22,7 +23,6 @@ EMPTY_ROOT: Final = sha256(b"").digest()
 """The root of the tree without leaves (RFC 9162, section 2.1.1)."""
 
 _NOT_INCLUDED: Final = "nothing proves that the log has this entry"
-_NOT_CONSISTENT: Final = "nothing proves that the newer log contains the older one"
 
 
 class Coordinate(NamedTuple):
@@ -76,52 +76,6 @@ def verify_inclusion(leaf: bytes, index: int, size: int, proof: Sequence[bytes],
     # 5.
     if sn != 0 or r != root:
         raise ProofError(_NOT_INCLUDED)
-
-
-def verify_consistency(
-    old_size: int, old_root: bytes, new_size: int, new_root: bytes, proof: Sequence[bytes]
-) -> None:
-    """Refuse a proof unless it shows that the new tree extends the old one (RFC 9162, section 2.1.4.2).
-
-    The RFC covers 0 < old size < new size.  Every tree extends the empty one and itself; both need an empty
-    proof.
-    """
-    if not 0 <= old_size <= new_size or not _are_hashes(old_root, new_root, *proof):
-        raise ProofError(_NOT_CONSISTENT)
-    if any(size == 0 and root != EMPTY_ROOT for size, root in ((old_size, old_root), (new_size, new_root))):
-        raise ProofError(_NOT_CONSISTENT)
-    if old_size in {0, new_size}:
-        if proof or (old_size == new_size and old_root != new_root):
-            raise ProofError(_NOT_CONSISTENT)
-        return
-    # 1.
-    if not proof:
-        raise ProofError(_NOT_CONSISTENT)
-    # 2. the proof omits the old root if the old tree is a complete subtree
-    path = [old_root, *proof] if old_size & (old_size - 1) == 0 else [*proof]
-    # 3, 4.
-    fn, sn = old_size - 1, new_size - 1
-    while fn & 1:
-        fn >>= 1
-        sn >>= 1
-    # 5, 6. climb in both trees at once
-    fr = sr = path[0]
-    for c in path[1:]:
-        if sn == 0:  # a.
-            raise ProofError(_NOT_CONSISTENT)
-        if fn & 1 or fn == sn:  # b.
-            fr = node_hash(c, fr)
-            sr = node_hash(c, sr)
-            while not fn & 1 and fn:
-                fn >>= 1
-                sn >>= 1
-        else:
-            sr = node_hash(sr, c)
-        fn >>= 1  # c.
-        sn >>= 1
-    # 7.
-    if sn != 0 or fr != old_root or sr != new_root:
-        raise ProofError(_NOT_CONSISTENT)
 
 
 def _are_hashes(*hashes: bytes) -> bool:
@@ -189,14 +143,6 @@ def prove_inclusion(index: int, size: int, node: NodeSource) -> list[bytes]:
     return [_range_hash(start, end, node) for start, end in inclusion_path(index, size)]
 
 
-def consistency_nodes(old: int, new: int) -> list[Coordinate]:
-    return [node for start, end in consistency_path(old, new) for node in _complete_subtrees(start, end)]
-
-
-def prove_consistency(old: int, new: int, node: NodeSource) -> list[bytes]:
-    return [_range_hash(start, end, node) for start, end in consistency_path(old, new)]
-
-
 def inclusion_path(index: int, size: int) -> list[tuple[int, int]]:
     """List the ranges of leaves whose hashes are PATH(m, D_n), lowest first (RFC 9162, section 2.1.3.1)."""
     if not 0 <= index < size:
@@ -211,28 +157,6 @@ def inclusion_path(index: int, size: int) -> list[tuple[int, int]]:
         else:
             ranges.append((start, middle))
             start = middle
-    return ranges[::-1]
-
-
-def consistency_path(old: int, new: int) -> list[tuple[int, int]]:
-    """List the ranges of leaves whose hashes are PROOF(m, D_n), lowest first (RFC 9162, section 2.1.4.1)."""
-    if not 0 <= old <= new:
-        raise ValueError(f"a tree of {new} leaves does not extend one of {old}")
-    if old == 0:
-        return []
-    ranges: list[tuple[int, int]] = []
-    start, end = 0, new
-    while end != old:
-        middle = _split_range(start, end)
-        if old <= middle:
-            ranges.append((middle, end))
-            end = middle
-        else:
-            ranges.append((start, middle))
-            start = middle
-    # SUBPROOF's b: the verifier knows the old root itself
-    if start > 0:
-        ranges.append((start, end))
     return ranges[::-1]
 
 

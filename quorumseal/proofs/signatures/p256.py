@@ -82,12 +82,6 @@ def public_of(secret: bytes) -> bytes:
     return bytes([_UNCOMPRESSED]) + numbers.x.to_bytes(32, "big") + numbers.y.to_bytes(32, "big")
 
 
-def scalar_from(randomness: Callable[[int], bytes]) -> bytes:
-    """Return a private scalar; 64 extra bits keep the remainder unbiased (FIPS 186-5, A.2.1)."""
-    number = int.from_bytes(randomness(_SCALAR_BYTES + 8), "big") % (_N - 1) + 1
-    return number.to_bytes(_SCALAR_BYTES, "big")
-
-
 def _private_key(secret: bytes) -> "EllipticCurvePrivateKey":
     from cryptography.hazmat.primitives.asymmetric import ec
 

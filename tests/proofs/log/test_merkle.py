@@ -12,13 +12,10 @@ from hypothesis import strategies as st
 from quorumseal.proofs.log.merkle import (
     Frontier,
     Node,
-    consistency_nodes,
     frontier_nodes,
     inclusion_nodes,
     leaf_hash,
-    prove_consistency,
     prove_inclusion,
-    verify_consistency,
     verify_inclusion,
 )
 from quorumseal.refusal import ProofError
@@ -26,7 +23,7 @@ from tests.conftest import DEEP
 from tests.proofs.refusals import refuses
 from tests.stage.table import for_each_row
 
-NOT_INCLUDED, NOT_CONSISTENT = "the log has this entry", "the newer log contains the older one"
+NOT_INCLUDED = "the log has this entry"
 LARGEST = 64
 ENTRIES = [b"entry %d" % index for index in range(LARGEST)]
 LEAVES = [leaf_hash(entry) for entry in ENTRIES]
@@ -60,16 +57,6 @@ def path(m: int, start: int, end: int) -> list[bytes]:
     return [*path(m - k, start + k, end), root_of(start, start + k)]
 
 
-def subproof(m: int, start: int, end: int, *, known: bool) -> list[bytes]:
-    """SUBPROOF of RFC 9162, section 2.1.4.1."""
-    if m == end - start:
-        return [] if known else [root_of(start, end)]
-    k = split(end - start)
-    if m <= k:
-        return [*subproof(m, start, start + k, known=known), root_of(start + k, end)]
-    return [*subproof(m - k, start + k, end, known=False), root_of(start, start + k)]
-
-
 def stored(level: int, index: int) -> bytes:
     assert (index + 1) << level <= LARGEST, "only complete subtrees are stored"
     return root_of(index << level, (index + 1) << level)
@@ -84,7 +71,6 @@ SPOILT = LARGEST if DEEP else 13
 EACH_BIT = 6 if DEEP else 3
 """Up to this size, each bit of a proof is flipped."""
 INCLUSIONS = [(index, size) for size in range(1, LARGEST + 1) for index in range(size)]
-STEPS = [(old, new) for new in range(1, LARGEST + 1) for old in range(1, new)]
 
 
 def test_the_frontier_names_the_root_of_every_size() -> None:
@@ -148,13 +134,6 @@ def test_every_inclusion_proof_is_the_oracles_and_verifies() -> None:
         verify_inclusion(LEAVES[index], index, size, proof, root_of(0, size))
 
 
-def test_every_consistency_proof_is_the_oracles_and_verifies() -> None:
-    for old, new in STEPS:
-        proof = prove_consistency(old, new, stored)
-        assert proof == subproof(old, 0, new, known=True)
-        verify_consistency(old, root_of(0, old), new, root_of(0, new), proof)
-
-
 def test_exactly_the_nodes_listed_up_front_are_asked_for() -> None:
     asked: list[tuple[int, int]] = []
 
@@ -166,20 +145,6 @@ def test_exactly_the_nodes_listed_up_front_are_asked_for() -> None:
         asked.clear()
         prove_inclusion(index, size, noting)
         assert sorted(asked) == sorted(inclusion_nodes(index, size))
-    for old, new in STEPS:
-        asked.clear()
-        prove_consistency(old, new, noting)
-        assert sorted(asked) == sorted(consistency_nodes(old, new))
-
-
-@for_each_row("size", range(LARGEST + 1))
-def test_from_nothing_and_to_itself_a_tree_needs_no_proof(size: int) -> None:
-    root = root_of(0, size)
-    for old in (0, size):
-        assert prove_consistency(old, size, stored) == []
-        verify_consistency(old, root_of(0, old), size, root, [])
-        with refuses(ProofError, NOT_CONSISTENT):
-            verify_consistency(old, root_of(0, old), size, root, [root])
 
 
 @for_each_row(("index", "size"), [(-1, 3), (3, 3), (0, 0), (0, -1)])
@@ -190,28 +155,9 @@ def test_no_proof_is_made_for_a_leaf_outside_the_tree(index: int, size: int) -> 
         verify_inclusion(LEAVES[0], index, size, [], LEAVES[0])
 
 
-@for_each_row(("old", "new"), [(-1, 3), (4, 3), (-2, -1)])
-def test_no_proof_is_made_for_a_tree_that_shrinks(old: int, new: int) -> None:
-    with pytest.raises(ValueError, match="does not extend"):
-        prove_consistency(old, new, stored)
-    with refuses(ProofError, NOT_CONSISTENT):
-        verify_consistency(old, LEAVES[0], new, LEAVES[0], [LEAVES[0]])
-
-
 def test_no_tree_has_a_negative_size() -> None:
     with pytest.raises(ValueError, match="-1"):
         frontier_nodes(-1)
-
-
-def test_one_size_with_two_roots_is_not_consistent() -> None:
-    with refuses(ProofError, NOT_CONSISTENT):
-        verify_consistency(5, root_of(0, 5), 5, root_of(0, 6), [])
-
-
-@pytest.mark.parametrize("new", [0, 4])
-def test_the_empty_tree_has_one_root(new: int) -> None:
-    with refuses(ProofError, NOT_CONSISTENT):
-        verify_consistency(0, LEAVES[0], new, root_of(0, new), [])
 
 
 def refused(detail: str, check: Callable[[list[bytes]], None], proof: list[bytes]) -> None:
@@ -246,17 +192,6 @@ def test_no_spoilt_inclusion_proof_verifies() -> None:
             refused(NOT_INCLUDED, check, proof)
 
 
-def test_no_spoilt_consistency_proof_verifies() -> None:
-    for old, new in [(old, new) for old, new in STEPS if new <= SPOILT]:
-        bits = range(256) if new <= EACH_BIT else range(new % 256, 256, 101)
-
-        def check(proof: list[bytes], old: int = old, new: int = new) -> None:
-            verify_consistency(old, root_of(0, old), new, root_of(0, new), proof)
-
-        for proof in spoilt(subproof(old, 0, new, known=True), bits):
-            refused(NOT_CONSISTENT, check, proof)
-
-
 def test_an_inclusion_proof_holds_for_its_leaf_at_its_index_under_its_root_only() -> None:
     for index, size in [(index, size) for index, size in INCLUSIONS if size <= SPOILT]:
         proof, root = path(index, 0, size), root_of(0, size)
@@ -272,16 +207,6 @@ def test_an_inclusion_proof_holds_for_its_leaf_at_its_index_under_its_root_only(
         for wrong in (LEAVES[index][:-1], LEAVES[index] + b"\x00"):
             with refuses(ProofError, NOT_INCLUDED):
                 verify_inclusion(wrong, index, size, proof, root)
-
-
-def test_a_consistency_proof_holds_for_its_two_roots_only() -> None:
-    for old, new in STEPS:
-        proof = subproof(old, 0, new, known=True)
-        for bit in (0, 255):
-            with refuses(ProofError, NOT_CONSISTENT):
-                verify_consistency(old, flipped(root_of(0, old), bit), new, root_of(0, new), proof)
-            with refuses(ProofError, NOT_CONSISTENT):
-                verify_consistency(old, root_of(0, old), new, flipped(root_of(0, new), bit), proof)
 
 
 @given(st.data())
@@ -300,6 +225,3 @@ def test_a_large_tree_of_equal_leaves_proves_what_it_holds(data: st.DataObject) 
         return levels[level]
 
     verify_inclusion(leaf, old - 1, new, prove_inclusion(old - 1, new, node), root(new))
-    proof = prove_consistency(old, new, node)
-    assert len(proof) <= 54
-    verify_consistency(old, root(old), new, root(new), proof)

@@ -5,13 +5,10 @@ from quorumseal.proofs.log.merkle import (
     EMPTY_ROOT,
     Coordinate,
     Frontier,
-    consistency_nodes,
     inclusion_nodes,
     leaf_hash,
     node_hash,
-    prove_consistency,
     prove_inclusion,
-    verify_consistency,
     verify_inclusion,
 )
 from tests.stage.table import for_each_row
@@ -78,12 +75,6 @@ INCLUSION_PROOFS = [
     (2, 3, ["fac54203"]),
     (1, 5, ["6e340b9c", "5f083f0a", "bc1a0643"]),
 ]
-CONSISTENCY_PROOFS = [
-    (1, 1, []),
-    (1, 8, ["96a296d2", "5f083f0a", "6b47aaf2"]),
-    (6, 8, ["0ebc5d34", "ca854ea1", "d37ee418"]),
-    (2, 5, ["5f083f0a", "bc1a0643"]),
-]
 
 
 def stored(level: int, index: int) -> bytes:
@@ -121,13 +112,6 @@ def test_published_inclusion_proofs_are_made_and_verify(index: int, size: int, p
     verify_inclusion(NODES[0][index], index, size, proof, ROOTS[size])
 
 
-@for_each_row(("old", "new", "path"), CONSISTENCY_PROOFS)
-def test_published_consistency_proofs_are_made_and_verify(old: int, new: int, path: list[str]) -> None:
-    proof = spelt_out(path)
-    assert prove_consistency(old, new, stored) == proof
-    verify_consistency(old, ROOTS[old], new, ROOTS[new], proof)
-
-
 # RFC 9162, section 2.1.5: the tree of seven leaves, its nodes named by letters
 A, B, C, D, E, F, J = (Coordinate(0, index) for index in range(7))
 G, H, I = (Coordinate(1, index) for index in range(3))  # noqa: E741 - the RFC's letter
@@ -141,11 +125,3 @@ L = [I, J]  # not complete: folded from i and j
 )
 def test_the_inclusion_proofs_of_the_rfc_example_name_its_nodes(index: int, path: list[Coordinate]) -> None:
     assert inclusion_nodes(index, 7) == path
-
-
-@for_each_row(
-    ("old", "path"),
-    [(3, [C, D, G, *L]), (4, L), (6, [I, J, K])],
-)
-def test_the_consistency_proofs_of_the_rfc_example_name_its_nodes(old: int, path: list[Coordinate]) -> None:
-    assert consistency_nodes(old, 7) == path

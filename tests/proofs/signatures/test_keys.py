@@ -20,7 +20,6 @@ from quorumseal.proofs.signatures.keys import (
     PrivateKey,
     PublicKey,
     Scheme,
-    generate_key,
 )
 from quorumseal.refusal import BadSignatureError, InvalidKeyError
 from tests.proofs.refusals import refuses
@@ -62,7 +61,7 @@ def test_a_signature_verifies_under_its_own_key_only(verifying: Scheme, signing:
 
 @pytest.mark.parametrize("scheme", PLAIN_SCHEMES)
 def test_a_signature_by_another_key_of_the_scheme_does_not_verify(scheme: Scheme) -> None:
-    other = generate_key(scheme, lambda size: b"\x07" * size)
+    other = (Ed25519PrivateKey if scheme is Scheme.ED25519 else P256PrivateKey)(b"\x07" * 32)
     with refuses(BadSignatureError, "is invalid"):
         KEYS[scheme].public.verify(other.sign(b"message"), b"message")
 
@@ -194,33 +193,6 @@ def test_the_secret_is_not_shown(key: Ed25519PrivateKey | P256PrivateKey) -> Non
     assert secret.hex() not in repr(key)
     with pytest.raises((AttributeError, TypeError, pickle.PicklingError)):
         pickle.dumps(key)
-
-
-def test_new_keys_are_made_of_the_randomness_that_is_passed_in() -> None:
-    asked: list[int] = []
-
-    def randomness(size: int) -> bytes:
-        asked.append(size)
-        return b"\x05" * size
-
-    ed25519 = generate_key(Scheme.ED25519, randomness)
-    p256 = generate_key(Scheme.ECDSA_P256, randomness)
-    assert asked == [32, 40]
-    assert isinstance(ed25519, Ed25519PrivateKey)
-    assert ed25519.seed == b"\x05" * 32
-    assert isinstance(p256, P256PrivateKey)
-    assert p256.public == generate_key(Scheme.ECDSA_P256, lambda size: b"\x05" * size).public
-
-
-@pytest.mark.parametrize("byte", [b"\x00", b"\xff"])
-def test_even_the_worst_randomness_makes_a_p256_scalar_in_range(byte: bytes) -> None:
-    key = generate_key(Scheme.ECDSA_P256, lambda size: byte * size)
-    key.public.verify(key.sign(b"message"), b"message")
-
-
-def test_no_program_makes_the_key_of_an_authenticator() -> None:
-    with pytest.raises(ValueError, match="only an authenticator"):
-        generate_key(Scheme.PASSKEY, bytes)
 
 
 def test_a_keys_id_is_the_digest_of_its_base64_under_every_scheme() -> None:

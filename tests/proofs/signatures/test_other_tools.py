@@ -19,7 +19,6 @@ from quorumseal.proofs.signatures.keys import (
     PrivateKey,
     PublicKey,
     Scheme,
-    generate_key,
 )
 from quorumseal.refusal import BadSignatureError
 from tests.conftest import DEEP
@@ -100,7 +99,7 @@ def test_keys_made_by_openssl_are_read_and_their_signatures_verified(kind: str, 
 @settings(max_examples=2000 if DEEP else 25)
 @given(st.binary(min_size=40, max_size=40), st.binary(max_size=80))
 def test_pycryptodome_agrees_about_ed25519(randomness: bytes, message: bytes) -> None:
-    key = generate_key(Scheme.ED25519, lambda size: randomness[:size])
+    key = Ed25519PrivateKey(randomness[:32])
     theirs = ECC.construct(curve="Ed25519", seed=randomness[:32])
     assert theirs.public_key().export_key(format="DER") == key.public.spki
     assert eddsa.new(theirs, "rfc8032").sign(message) == key.sign(message)
@@ -109,11 +108,12 @@ def test_pycryptodome_agrees_about_ed25519(randomness: bytes, message: bytes) ->
 
 @pytest.mark.slow
 @settings(max_examples=2000 if DEEP else 25)
-@given(st.binary(min_size=40, max_size=40), st.binary(max_size=80))
-def test_pycryptodome_agrees_about_p256(randomness: bytes, message: bytes) -> None:
-    key = generate_key(Scheme.ECDSA_P256, lambda size: randomness[:size])
-    assert isinstance(key, P256PrivateKey)
-    theirs = ECC.construct(curve="P-256", d=int.from_bytes(key.scalar, "big"))
+@given(
+    st.integers(1, 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632550), st.binary(max_size=80)
+)
+def test_pycryptodome_agrees_about_p256(scalar: int, message: bytes) -> None:
+    key = P256PrivateKey(scalar.to_bytes(32))
+    theirs = ECC.construct(curve="P-256", d=scalar)
     assert theirs.public_key().export_key(format="DER") == key.public.spki
     deterministic = DSS.new(theirs, "deterministic-rfc6979", encoding="der")
     assert deterministic.sign(SHA256.new(message)) == key.sign(message)
