@@ -24,11 +24,14 @@ pytestmark = pytest.mark.slow
 
 NAMES = ("package.json", "grüße/ü.txt", f"{'folder/' * 20}a.js", f"{'long' * 30}.js", f"{'ü' * 70}.js")
 AUTHOR = "-c user.name=a -c user.email=a@example.org"
+PACK_WITH_TIMES = """// as for all of @types
+require("module").createRequire(process.argv[1])("tar").c({file: "../out", sync: true}, ["."])"""
 WRITERS = (
     "tar cf ../out --format=gnu .",
     "tar cf ../out --format=posix .",
     f"git init -q && git add . && git {AUTHOR} commit -qm a && git archive -o ../out --format=tar HEAD",
     "npm pack --silent --offline --no-update-notifier --cache ../cache && mv *.tgz ../out",
+    f"node -e '{PACK_WITH_TIMES}' $(realpath $(command -v npm))",
 )
 
 
@@ -68,6 +71,8 @@ def _mutant(random: Random) -> bytes:
             )
         )
         part = with_field(part, 257, random.choice((b"ustar\x0000", b"ustar  \0", bytes(8))))
+        if random.random() < 0.1:
+            part = with_field(part, 476, b"15013204773\0" * 2)
         for _ in range(random.choice((0, 0, 1, 1, 2))):
             at, data = random.choice(
                 (

@@ -28,6 +28,8 @@ _HEADER: Final = struct.Struct("100s8s8s8s12s12s8sc100s8s64x8s8s155s12s")
 _POSIX, _GNU, _OLDEST = b"ustar\x0000", b"ustar  \0", bytes(8)
 _NUMBER: Final = re.compile(rb" *([0-7]+)[ \0]*|\0+|\x80\0+(.{6})", re.DOTALL)
 """Octal, or binary and small enough for JavaScript."""
+_TIMES_AFTER_PREFIX: Final = re.compile(rb"\0[0-7]{11}\0[0-7]{11}\0\Z")
+"""npm's library writes two there.  For all others the name has ended before them."""
 _CHECKSUM: Final = re.compile(rb" *([0-7]+)[ \0]+")
 _RECORD_LENGTH: Final = re.compile(rb"([1-9]\d{0,6}) ")
 _RECORD: Final = re.compile(
@@ -191,6 +193,8 @@ def _read_header(block: bytes) -> TarEntry:
     )
     for unused in (user, group, time, major, minor):
         _number(unused)
+    if form == _POSIX:
+        prefix = _TIMES_AFTER_PREFIX.sub(b"", prefix)
     name, link, prefix = _text(name), _text(link), _text(prefix)
     _check_plain(name and not any(rest))
     _check_plain(form == _POSIX or (form in (_GNU, _OLDEST) and not prefix))
