@@ -16,6 +16,7 @@ MEASUREMENTS = {  # its options, the programs that it needs, and words of its la
     "__main__": ("--smallest", "go cosign openssl", "Go"),
     "age": ("--smallest", "", "(aim 100)"),
     "compare": ("--smallest", "gzip", "(aim 128)"),
+    "diffs": ("--only debug", "npm diff", "1 of 1 pairs agree"),
     "gate": ("", "", "processor seconds for each job"),
     "reading": ("--help", "", "answers.txt"),  # a whole run needs the registries
     "shares": ("", "", "2 of 3 holders sign"),

@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Neighbouring releases of real packages, fetched by the ordinary clients and unpacked by the installers."""
+
+import json
+import re
+import shutil
+import subprocess
+import sys
+import tarfile
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from quorumseal.value import Value
+
+_PATIENCE_SECONDS = 300
+_PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
+_UNPACK_AS_PIP = "import sys, pip._internal.utils.unpacking as pip; pip.unpack_file(*sys.argv[1:])"
+_PAIRS = """
+npm debug 4.4.0 4.4.1
+wheel requests 2.32.3 2.32.4
+sdist idna 3.9 3.10
+deb nginx-common 1.22.1-9+deb12u9 1.22.1-9+deb12u12
+npm axios 1.13.1 1.13.2
+npm express 4.21.1 4.21.2
+npm lodash 4.17.20 4.17.21
+npm typescript 5.8.2 5.8.3
+npm eslint 9.27.0 9.28.0
+npm uuid 11.0.5 11.1.0
+npm node-ipc 9.1.3 9.1.4
+npm @types/node 22.15.20 22.15.21
+npm bcrypt 5.1.1 6.0.0
+wheel django 5.2.1 5.2.2
+wheel pip 25.0.1 25.1
+wheel setuptools 80.8.0 80.9.0
+wheel cryptography 45.0.2 45.0.3
+wheel certifi 2025.1.31 2025.4.26
+wheel ipykernel 6.29.4 6.29.5
+sdist click 8.1.8 8.2.0
+sdist packaging 24.2 25.0
+sdist psutil 6.1.1 7.0.0
+deb openssl 3.0.20-1~deb12u2 3.0.22-1~deb12u2
+deb sudo 1.9.13p3-1+deb12u2 1.9.13p3-1+deb12u4
+deb git 1:2.39.5-0+deb12u2 1:2.39.5-0+deb12u3
+deb tzdata 2026b-0+deb12u1 2026f-0+deb12u1
+deb ca-certificates 20230311+deb12u1 20250419~deb12u2
+deb apache2 2.4.68-1~deb12u1 2.4.72-1~deb12u1
+deb systemd 252.38-1~deb12u1 252.39-1~deb12u2
+deb libpython3.11-stdlib 3.11.2-6+deb12u8 3.11.2-6+deb12u9
+"""
+
+
+class Pair(Value):
+    """Two releases of a package."""
+
+    kind: str
+    name: str
+    versions: dict[str, str]
+    """Of "old" and "new"."""
+
+
+PAIRS = [
+    Pair(kind=kind, name=name, versions={"old": old, "new": new})
+    for kind, name, old, new in map(str.split, _PAIRS.strip().splitlines())
+]
+"""The first four are one of each kind."""
+
+
+def fetch_package(pair: Pair, side: str, downloads: Path) -> Path | None:
+    """Return the old or the new package, or None if the registry does not give it: Debian drops versions."""
+    name, version = pair.name, pair.versions[side]
+    folder = downloads / f"{pair.kind}-{name.replace('/', '-')}" / side
+    folder.mkdir(parents=True, exist_ok=True)
+    words = {
+        "npm": ["npm", "pack", "--silent", "--ignore-scripts", f"{name}@{version}"],
+        "wheel": [*_PIP, "download", "--no-deps", "--only-binary", name, f"{name}=={version}"],
+        "sdist": [*_PIP, "download", "--no-deps", "--no-binary", name, f"{name}=={version}"],
+        "deb": ["apt-get", "download", "-qq", f"{name}={version}"],
+    }[pair.kind]
+    if not any(folder.iterdir()):
+        subprocess.run(words, cwd=folder, stdout=subprocess.DEVNULL, check=False, timeout=_PATIENCE_SECONDS)
+    return next(folder.iterdir(), None)
+
+
+def install(pair: Pair, package: Path, target: Path) -> None:
+    """Let the installer write the package's files to a new folder; none of the package's scripts runs."""
+    match pair.kind:
+        case "npm":
+            _install_with_npm(pair.name, package, target)
+        case "wheel":
+            _run(*_PIP, "install", "--no-index", "--no-deps", "--no-compile", "--target", target, package)
+            (described,) = target.glob("*.dist-info")  # or else diff takes all of it for new
+            described.rename(target / re.sub(r"-.*", ".dist-info", described.name))
+        case "sdist":
+            _run(sys.executable, "-c", _UNPACK_AS_PIP, package, target)
+        case _:
+            _run("dpkg-deb", "--raw-extract", package, target)
+
+
+def _install_with_npm(name: str, package: Path, target: Path) -> None:
+    """An empty folder stands in for each dependency, so that nothing is fetched that is not pinned."""
+    with TemporaryDirectory() as folder, tarfile.open(package) as archive:
+        manifest = next(each for each in archive if re.fullmatch(r"[^/]+/package\.json", each.name))
+        needed = json.loads(b"".join(archive.extractfile(manifest) or ())).get("dependencies", {})
+        Path(folder, "empty").mkdir()
+        project = {
+            "dependencies": {name: f"file:{package}"},
+            "overrides": dict.fromkeys(needed, f"file:{folder}/empty"),
+        }
+        Path(folder, "package.json").write_text(json.dumps(project))
+        _run("npm", "install", "--prefix", folder, "--offline", "--ignore-scripts", "--legacy-peer-deps")
+        shutil.move(Path(folder, "node_modules", name), target)
+
+
+def _run(*words: str | Path) -> None:
+    ended = subprocess.run(words, capture_output=True, text=True, check=False, timeout=_PATIENCE_SECONDS)
+    if ended.returncode:
+        raise SystemExit(f"{words[0]} failed: {ended.stderr}")
