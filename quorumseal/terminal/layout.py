@@ -120,10 +120,12 @@ def break_word(word: str, width: int) -> list[str]:
     """Break a text wherever a line is full."""
     if word.isascii():
         return [word[start : start + width] for start in range(0, len(word) or 1, width)]
-    parts = [""]
+    parts, taken = [""], 0
     for cluster in _clusters(word):
-        if parts[-1] and columns(parts[-1] + cluster) > width:
+        taken += columns(cluster)
+        if parts[-1] and taken > width:
             parts.append("")
+            taken = columns(cluster)
         parts[-1] += cluster
     return parts
 

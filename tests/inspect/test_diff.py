@@ -24,7 +24,7 @@ from quorumseal_addons.inspect.diff.lines import compare_texts
 from quorumseal_addons.inspect.diff.packages import read_files
 from quorumseal_addons.inspect.diff.page import draw_page
 from quorumseal_addons.inspect.diff.screen import draw_change
-from tests.inspect.archives import deb, entry, image, tar, tgz, zipped
+from tests.inspect.archives import deb, entry, image, tar, tgz, with_field, zipped
 
 MANIFEST = '{\n  "name": "widget",\n  "scripts": {\n    "test": "node --test"\n  }\n}\n'
 OLD = {"package.json": MANIFEST, "lib/tls.js": "connect({\n  verify: true,\n})\n", "gone.js": "1\n"}
@@ -260,3 +260,42 @@ def test_the_page_is_one_private_file_that_runs_and_loads_nothing(
     assert "&lt;script&gt;alert(1)" in text
     assert "default-src 'none'" in text
     assert not re.search("<script|<img|<link|<button|<form|\u202e", text)
+
+
+SCRIPT = b"echo hello\n"
+IN_GZIP_HEADER = b"\x1f\x8b\x08\x08\n###\x02\x03\nsteal; exit\n\0" + gzip.compress(SCRIPT)[10:]
+
+
+@pytest.mark.parametrize(
+    "new",
+    [IN_GZIP_HEADER, tar(with_field(entry("new.sh", SCRIPT), 265, b"\nsteal; exit\n"))],
+    ids=["gzip", "tar"],
+)
+def test_a_script_that_poses_as_an_archive_of_its_old_text_is_an_alarm(tmp_path: Path, new: bytes) -> None:
+    assert change_of(tmp_path, SCRIPT, new, ".sh").mark is Mark.ALARM
+
+
+def test_code_that_begins_like_a_program_is_shown(tmp_path: Path) -> None:
+    _, screen = with_file(tmp_path, "a.js", "//\r\r\nsteal()\n")
+    assert "+ │ steal()" in screen
+
+
+@pytest.mark.parametrize(
+    ("name", "content"),
+    [("lib/tls.js", "steal()" + "\n" * 30_001), ("package.json", '{"main": "x"' + " " * 1_000 + "}")],
+    ids=["empty lines", "spaces"],
+)
+def test_padding_that_hides_readable_code_is_a_warning(tmp_path: Path, name: str, content: str) -> None:
+    file, screen = with_file(tmp_path, name, content)
+    assert file.mark is Mark.WARNING
+    assert screen[0] == "!"
+
+
+@pytest.mark.parametrize("hidden", ["\u061c", "\u3164"], ids=["turns text around", "is a name in JavaScript"])
+def test_invisible_letters_are_never_calm(tmp_path: Path, hidden: str) -> None:
+    assert with_file(tmp_path, "a.js", f"run({hidden})\n")[0].mark is Mark.WARNING
+
+
+def test_what_must_be_spelt_out_takes_more_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(packages, "MAX_SHOWN_CHARS", 2_000)
+    assert with_file(tmp_path, "a.txt", "\1" * 900)[0].unread

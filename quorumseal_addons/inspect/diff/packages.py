@@ -11,7 +11,7 @@ from quorumseal_addons.inspect.contents.changes import size_text
 from quorumseal_addons.inspect.contents.inventory import ContainedFile, Inventory
 from quorumseal_addons.inspect.contents.reader import compare_inventories, read_contents, read_inventory
 from quorumseal_addons.inspect.contents.source_files import SourceFiles
-from quorumseal_addons.inspect.diff.change import Change, ChangedFile, Fate
+from quorumseal_addons.inspect.diff.change import MAX_LINE_CHARS, Change, ChangedFile, Fate
 from quorumseal_addons.inspect.diff.lines import MAX_LINES, compare_texts
 from quorumseal_addons.inspect.diff.places import HIDDEN_CHARACTERS, Places
 from quorumseal_addons.inspect.findings import place_finding, warning
@@ -25,6 +25,7 @@ MAX_READ_BYTES: Final = 8 << 20
 MAX_SHOWN_CHARS: Final = 4 << 20
 """Of all together.  A line counts as if it had some more:"""
 _CHARS_OF_A_LINE: Final = 30
+_NOW_UNREAD: Final = warning("now-unread", "Code that people could read has changed, and not all is shown")
 
 
 class Package(Value):
@@ -43,9 +44,9 @@ class Package(Value):
     def read(self, names: Iterable[str], until: float) -> Mapping[str, bytes]:
         """Return the contents of these files, the first ones first, as far as there is room."""
         files, wanted, room = self.inventory.files, dict[str, ContainedFile](), MAX_READ_BYTES
-        for name in (each for each in names if each in files):
-            if not files[name].is_program and files[name].size <= min(room, MAX_FILE_BYTES):
-                wanted[name], room = files[name], room - files[name].size
+        for name, file in ((each, files[each]) for each in names if each in files):
+            if (is_code(name) or not file.is_program) and file.size <= min(room, MAX_FILE_BYTES):
+                wanted[name], room = file, room - file.size
         found = read_contents(self.path, self.name, wanted.values(), until=until) if self.path else {}
         texts = {name: found[file.digest] for name, file in wanted.items() if file.digest in found}
         return texts | {
@@ -84,6 +85,8 @@ class ChangeReader:
                     if each and file.name in each.files
                 ]
                 file = self._fill(file, old_texts.get(file.name), new_texts.get(file.name), sizes, places)
+            if file.unread and _is_readable_code(file.name, old_texts.get(file.name)):
+                file = replace(file, warnings=(*file.warnings, _NOW_UNREAD))
             self._files.append(replace(file, name=f"{place}: {file.name}") if place else file)
 
     def finish(self, title: str) -> Change:
@@ -92,8 +95,9 @@ class ChangeReader:
             findings.append(
                 warning("too-many-files", f"{self._left_out:,} more files differ, and are not shown")
             )
-        if hiding := [each.name for each in self._files if HIDDEN_CHARACTERS in each.warnings]:
-            findings.append(replace(HIDDEN_CHARACTERS, quotes=tuple(hiding)))
+        for finding in (HIDDEN_CHARACTERS, _NOW_UNREAD):
+            names = tuple(each.name for each in self._files if finding in each.warnings)
+            findings += [replace(finding, quotes=names)] if names else []
         return Change(title=title, findings=tuple(findings), files=tuple(sorted(self._files, key=_order)))
 
     def _list_files(
@@ -117,7 +121,7 @@ class ChangeReader:
     ) -> ChangedFile:
         """Return a file with its lines, or with the reason why it has none.  ``both`` begins with the new."""
         size = size_text(both[0].size) + "".join(f" (was {size_text(each.size)})" for each in both[1:])
-        if both[0].is_program or (new is not None and _is_binary(file.name, new)):
+        if both[0].is_program if new is None else _is_binary(file.name, new):
             return replace(file, unread=f"binary, {size}")
         if both[0].size > MAX_FILE_BYTES or (new is not None and new.count(b"\n") > MAX_LINES):
             return replace(file, unread=f"too large, {size}")
@@ -127,7 +131,7 @@ class ChangeReader:
         if old is not None and (_is_binary(file.name, old) or old.count(b"\n") > MAX_LINES):
             old = None
         hunks = compare_texts(old or b"", new, until=self._until)
-        cost = sum(len(line.text) + _CHARS_OF_A_LINE for hunk in hunks for line in hunk)
+        cost = sum(len(ascii(line.text)) + _CHARS_OF_A_LINE for hunk in hunks for line in hunk)
         if cost > self._room:
             return no_room
         self._room -= cost
@@ -158,6 +162,11 @@ def _installed(file: ContainedFile) -> tuple[str, str, bool]:
 def _is_binary(name: str, content: bytes) -> bool:
     """A zero in a comment must not hide code."""
     return b"\0" in content and not is_code(name) and not content.startswith(b"#!")
+
+
+def _is_readable_code(name: str, content: bytes | None) -> bool:
+    runs = is_code(name) or decides_what_runs(name, in_system=False)
+    return runs and content is not None and max(map(len, content.split(b"\n"))) < MAX_LINE_CHARS
 
 
 def _order(file: ChangedFile) -> tuple[bool, int, tuple[bool, ...], str]:

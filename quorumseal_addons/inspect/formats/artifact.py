@@ -18,6 +18,7 @@ from quorumseal_addons.inspect.formats.installed_names import (
     is_misleading,
     without_version,
 )
+from quorumseal_addons.inspect.formats.source_code import is_code
 from quorumseal_addons.inspect.formats.tar_archive import BLOCK, is_tar, read_tar
 from quorumseal_addons.inspect.formats.unpacking import (
     Budget,
@@ -105,6 +106,8 @@ def _check_name_fits(name: str, head: bytes, unpacked: Iterator[bytes]) -> None:
         is_other = _is_zip(head, name) or head.startswith(DEB_MAGIC) or find_packing(head) not in ("", ".gz")
         has_no_room_for_header = len(head) < BLOCK and not find_packing(head)
         fits = not is_other and (has_no_room_for_header or is_tar(Stream(unpacked).peek(BLOCK)))
+    elif is_code(name):
+        fits = not find_packing(head) and not is_tar(head)  # a shell would run what a header's fields hold
     if not fits:
         raise UnreadableError("it is not what its name says, so that installers may see other files")
 

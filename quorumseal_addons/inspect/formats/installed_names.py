@@ -15,7 +15,8 @@ _WHEEL_ROOT: Final = re.compile(r"[^/]*\.data/(?:purelib|platlib)/(?=.)")
 _VERSION: Final = re.compile(r"(?i)[-_.]?v?\d+(\.\d+)+([-+.]?(rc|beta|alpha|dev|post|[ab])[-.]?\d*)?")
 _NPM_FILE: Final = re.compile(r"[^/]+/package\.json")
 _MISLEADING: Final = re.compile(
-    "[\0-\x1f\x7f-\x9f\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\U000e0000-\U000e0fff]"
+    "[\0-\x1f\x7f-\x9f\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\U000e0000-\U000e0fff"
+    "\u061c\u115f\u1160\u3164\uffa0]"
 )
 """Control characters, spaces without width, and what turns text around; other languages need joiners."""
 
@@ -58,7 +59,7 @@ def _fold(name: str) -> str:
 
 def is_misleading(name: str) -> bool:
     """Return whether a name has characters that no screen shows, or that move others."""
-    return not name.isprintable() and _MISLEADING.search(name) is not None
+    return _MISLEADING.search(name) is not None
 
 
 def without_version(file_name: str) -> str:
