@@ -33,11 +33,11 @@ class LineFormat(StrEnum):
 
 
 def log_fields(
-    *, ceremony: str = "", reason: BaseException | None = None, caller: str = "", call: str = ""
+    *, reason: BaseException | None = None, caller: str = "", call: str = ""
 ) -> dict[str, dict[str, str]]:
     """Return the fields of a line, for ``extra``."""
     code = reason.code if isinstance(reason, Refusal) else ""
-    facts = {"ceremony": ceremony, "code": code, "caller": caller, "call": call}
+    facts = {"code": code, "caller": caller, "call": call}
     return {_FIELDS: {name: value for name, value in facts.items() if value}}
 
 

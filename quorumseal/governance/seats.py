@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """Who could fill a rule, if all who are there approve."""
 
-from collections.abc import Iterable, Set
+from collections.abc import Iterable
 
 from quorumseal.kernel.policy import Action, Rule
 from quorumseal.kernel.quorum import count_seats, fill_seats
 from quorumseal.kernel.signers import Signer
 
 
-def can_be_filled(rule: Rule, signers: Iterable[Signer], away: Set[str] = frozenset()) -> bool:
-    roles_of = {each.name: each.roles for each in signers if each.name not in away and has_seat(each, rule)}
+def can_be_filled(rule: Rule, signers: Iterable[Signer]) -> bool:
+    roles_of = {each.name: each.roles for each in signers if has_seat(each, rule)}
     return len(fill_seats(rule.quorum, roles_of)) == count_seats(rule.quorum)
 
 

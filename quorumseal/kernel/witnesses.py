@@ -33,11 +33,11 @@ Proofs: TypeAlias = Annotated[tuple[Proof, ...], Between(1, MAX_PROOFS)]
 
 def witnessed_at(entry: Entry, proofs: Sequence[Proof], log: Log, void: Set[str] = frozenset()) -> datetime:
     """Return an instant by which the entry existed, if one of the witnesses that count is honest."""
-    log_key, leaf = _load_note_key(log.key), leaf_hash(entry.data)
+    log_key, leaf = load_note_key(log.key), leaf_hash(entry.data)
     if log_key is None:
         raise Refusal("log.proof")
     keys = {
-        witness.name: _load_note_key(witness.key) for witness in log.witnesses if witness.key.id not in void
+        witness.name: load_note_key(witness.key) for witness in log.witnesses if witness.key.id not in void
     }
     cosigners = [Cosigner(name, key) for name, key in keys.items() if key is not None]
 
@@ -52,5 +52,5 @@ def witnessed_at(entry: Entry, proofs: Sequence[Proof], log: Log, void: Set[str]
     return max(entry.at, sorted(earliest.values())[log.threshold - 1])
 
 
-def _load_note_key(key: Key) -> PublicKey | None:
+def load_note_key(key: Key) -> PublicKey | None:
     return load_key(key) if key.scheme == Scheme.ED25519 else None

@@ -146,11 +146,9 @@ def cases_of(history: History, product: str, version: str) -> list[Case]:
     return labelled_cases(history, labels.requests(product, version))
 
 
-def labelled_cases(
-    history: History, label: str, *, newest: int | None = None, before: int | None = None
-) -> list[Case]:
+def labelled_cases(history: History, label: str, *, newest: int | None = None) -> list[Case]:
     """Return the cases of the requests or commits with a label, the oldest first."""
-    found = history.find(label, newest=newest, before=before)
+    found = history.find(label, newest=newest)
     return [load_case(history, each.entry.ceremony or "") for each in found]
 
 

@@ -11,6 +11,7 @@ from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.quorum import count_seats, fill_seats
 from quorumseal.kernel.roots import SignedPolicy
 from quorumseal.kernel.signers import Key, Signer, load_key
+from quorumseal.kernel.witnesses import load_note_key
 from quorumseal.proofs.signatures.dsse import MAX_SIGNATURES, Envelope, Signature, sign_payload
 from quorumseal.proofs.signatures.encodings import Base64
 from quorumseal.proofs.signatures.keys import PrivateKey
@@ -23,7 +24,6 @@ from quorumseal.rules.policies import find_first_position, read_policy, read_roo
 from quorumseal.rules.state import LogState, outcomes_of
 from quorumseal.rules.statements import MAX_STATEMENT_BYTES
 from quorumseal.rules.terms import Terms, terms_of
-from quorumseal.rules.witnessing import load_note_key
 from quorumseal.value import Value, replace
 
 MAX_POLICY_BYTES: Final = 1 << 20

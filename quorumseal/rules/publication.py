@@ -20,7 +20,7 @@ from quorumseal.rules import labels
 from quorumseal.rules.cases import Case, load_case
 from quorumseal.rules.history import History, Logged
 from quorumseal.rules.policies import find_first_position, load_policy
-from quorumseal.rules.state import LogState, outcomes_of
+from quorumseal.rules.state import LogState, find_witnessed_status, outcomes_of
 from quorumseal.rules.witnessing import open_sighting
 
 MAX_RECENT_BYTES: Final = 2 << 20
@@ -92,9 +92,8 @@ def make_status(
     state: LogState, history: History, prove: Prover, *, at: datetime
 ) -> tuple[SignedPolicy, Status] | None:
     """Return the newest status that witnesses have seen, for the log's present key to sign."""
-    if not state.witnessing.proving:
+    if (logged := find_witnessed_status(state, history)) is None:
         return None
-    logged = _entry_at(history, labels.STATUSES, state.witnessing.witnessed_status)
     notes = (_entry_at(history, labels.COSIGNATURES, each.note) for each in state.witnessing.proving)
     adopted = load_policy(history, logged.entry.policy)
     status = Status(

@@ -267,6 +267,12 @@ def case_of(request: str, state: LogState, history: History) -> Case:
     return state.open.get(request) or load_case(history, request)
 
 
+def find_witnessed_status(state: LogState, history: History) -> Logged | None:
+    """Return the newest status entry that enough witnesses have seen."""
+    found = history.find(labels.STATUSES, newest=1, before=state.witnessing.witnessed_status + 1)
+    return found[0] if found else None
+
+
 def outcomes_of(state: LogState, history: History, *, before: int | None = None) -> tuple[Outcome, ...]:
     """Return this log's outcomes, the inherited ones first: all, or those before a position."""
     return list_outcomes(state.inherited, history, state.size if before is None else before)

@@ -9,10 +9,10 @@ from datetime import datetime
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.entries import Entry, read_body
 from quorumseal.kernel.policy import Log
-from quorumseal.kernel.signers import Key, load_key
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.witnesses import load_note_key
 from quorumseal.proofs.log.cosignature import Cosigner, read_cosignatures
 from quorumseal.proofs.log.note import Checkpoint, open_checkpoint, split_note
-from quorumseal.proofs.signatures.keys import PublicKey, Scheme
 from quorumseal.proofs.strict_json.objects import Digest, JsonObject, Origin, Utf8
 from quorumseal.refusal import Refusal, require
 from quorumseal.value import Value, replace
@@ -46,10 +46,6 @@ def open_sighting(entry: Entry, log: Log) -> Sighting:
     found = read_cosignatures(note, [Cosigner(witness.name, key)])
     require(bool(found), "cosignature.unlisted")
     return Sighting(witness=witness.name, key=witness.key, at=found[0].at, checkpoint=checkpoint, note=note)
-
-
-def load_note_key(key: Key) -> PublicKey | None:
-    return load_key(key) if key.scheme == Scheme.ED25519 else None
 
 
 class Unwitnessed(JsonObject):

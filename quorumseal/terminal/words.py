@@ -22,3 +22,9 @@ def names_text(
         words[limit - 1 :] = [f"{len(words) - limit + 1:,} more"]
     *most, last = words or ["nobody"]
     return f"{', '.join(most)} {joint} {last}" if most else last
+
+
+def size_text(count: int) -> str:
+    if count >= 1e5:
+        return f"{count / 1e6:.1f} MB"
+    return f"{count / 1e3:.0f} kB" if count >= 1e3 else count_text(count, "byte")

@@ -8,7 +8,7 @@ from typing import Any, Final
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.refusal import quoted
 from quorumseal.rules.images import IMAGE_SCHEME, RequestedImage
-from quorumseal.terminal.words import count_text
+from quorumseal.terminal.words import size_text
 from quorumseal.value import Value, field, replace
 from quorumseal_addons.images.errors import ImageError
 from quorumseal_addons.images.reference import Reference
@@ -185,12 +185,6 @@ def platform_changes(previous: Platform, now: Platform) -> Iterator[str]:
             if old.get(name) != new.get(name):
                 was = f"was {old[name]}" if name in old else "new"
                 yield f"{what}{name}: {new.get(name, 'none')} ({was})"
-
-
-def size_text(count: int) -> str:
-    if count >= 1e5:
-        return f"{count / 1e6:.1f} MB"
-    return f"{count / 1e3:.0f} kB" if count >= 1e3 else count_text(count, "byte")
 
 
 def _setting_text(value: object) -> str:

@@ -11,9 +11,8 @@ from typing import Final
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.signers import Key
 from quorumseal.refusal import BadSignatureError
-from quorumseal.rules import labels
 from quorumseal.rules.cases import Case
-from quorumseal.rules.state import LogState
+from quorumseal.rules.state import LogState, find_witnessed_status
 from quorumseal.seams.outlets import OutletHost
 from quorumseal.seams.releases import publish_beside
 from quorumseal_addons.release_key import FOLDER
@@ -76,9 +75,9 @@ def _sign(host: OutletHost, case: Case, messages: tuple[bytes, ...]) -> Mapping[
 def _require_fresh_status(host: OutletHost) -> None:
     """The daily status entry is too old for the key's machine, if that was away or a witness came late."""
     with host.log() as (state, history):
-        found = history.find(labels.STATUSES, newest=1, before=state.witnessing.witnessed_status + 1)
+        found = find_witnessed_status(state, history)
     since = host.now() - MAX_STATUS_AGE * 0.75
-    if not any(each.entry.policy == state.policy.digest and each.entry.at > since for each in found):
+    if found is None or found.entry.policy != state.policy.digest or found.entry.at <= since:
         host.renew_status(MAX_STATUS_AGE / 2)
         reason = "The release key waits until witnesses have seen the log as it is now"
         raise ExplainedError(

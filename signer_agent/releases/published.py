@@ -15,7 +15,7 @@ from quorumseal.refusal import Refusal, require
 from quorumseal.rules import labels
 from quorumseal.rules.cases import Case
 from quorumseal.rules.history import History
-from quorumseal.rules.state import LogState, revocations_of
+from quorumseal.rules.state import LogState, find_witnessed_status, revocations_of
 from quorumseal.value import replace
 from quorumseal.wire.link import Published
 from signer_agent.agent import Agent
@@ -76,7 +76,7 @@ def check_status(status: VerifiedStatus, known: LogState, since: LogState, histo
     head = status.heads[-1]
     is_own = head in since.inherited.places or bool(history.find(labels.head(head)))
     require(is_own and status.policy.digest in since.policy.lineage, "log.fork")
-    for witnessed in history.find(labels.STATUSES, newest=1, before=known.witnessing.witnessed_status + 1):
+    if witnessed := find_witnessed_status(known, history):
         is_as_new = witnessed.entry.policy in status.policy.lineage
         require(is_as_new and any(map(witnessed.entry.holds_head, status.heads)), "status.stale")
     if status.policy.digest == known.policy.digest:  # then it can prove those that no witness has seen

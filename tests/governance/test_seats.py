@@ -18,5 +18,9 @@ def test_exactly_those_are_indispensable_without_whom_a_seat_stays_empty() -> No
             for number, roles in enumerate(team)
         ]
         if can_be_filled(rule, signers):
-            needed = [each.name for each in signers if not can_be_filled(rule, signers, {each.name})]
+            needed = [
+                each.name
+                for each in signers
+                if not can_be_filled(rule, [other for other in signers if other != each])
+            ]
             assert indispensable(rule, signers) == needed, team

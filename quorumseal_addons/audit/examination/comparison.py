@@ -14,14 +14,13 @@ from quorumseal.kernel.documents import MAX_CLOCK_SKEW, MAX_DOCUMENT_BYTES, read
 from quorumseal.kernel.status import Status, StatusFile, open_status
 from quorumseal.kernel.trust import Trust
 from quorumseal.kernel.verifier import Bundle
-from quorumseal.kernel.witnesses import Proof
+from quorumseal.kernel.witnesses import Proof, load_note_key
 from quorumseal.proofs.log.merkle import leaf_hash, verify_inclusion
 from quorumseal.proofs.log.note import Checkpoint, open_checkpoint
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.refusal import Refusal
 from quorumseal.rules import labels
 from quorumseal.rules.outcomes import outcome_of
-from quorumseal.rules.witnessing import load_note_key
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.words import names_text
 from quorumseal.wire.parcels import MAX_FORK_LEAVES, ForkProof, check_fork_proof

@@ -10,6 +10,7 @@ from quorumseal.kernel.entries import Entry, EntryType, read_body, read_entry
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Approval, Decision, Rejection, Request, Statement
+from quorumseal.kernel.witnesses import load_note_key
 from quorumseal.proofs.log.note import open_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.refusal import Refusal, require
@@ -18,7 +19,6 @@ from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import Extension, attachments_of, decision_notes, request_notes
 from quorumseal.rules.state import Folded, LogState, begin, count_note, fold
 from quorumseal.rules.statements import open_declaration
-from quorumseal.rules.witnessing import load_note_key
 from quorumseal.terminal.screen import endless_meter
 from quorumseal.value import Value
 from quorumseal.wire.link import LogPage

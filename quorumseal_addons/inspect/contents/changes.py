@@ -8,7 +8,7 @@ from typing import Final
 
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
-from quorumseal.terminal.words import count_text
+from quorumseal.terminal.words import count_text, size_text
 from quorumseal.value import Value, replace
 from quorumseal_addons.inspect.contents.inventory import ContainedFile, Format, Inventory
 from quorumseal_addons.inspect.contents.source_files import SourceFiles, compare_with_source
@@ -382,12 +382,6 @@ def _count(both: _Comparison) -> Iterator[Finding]:
     if closed:
         text = "New or changed, and not looked into"
         yield Finding(code="not-looked-into", mark=Mark.UNKNOWN, says=text, quotes=tuple(closed))
-
-
-def size_text(count: int) -> str:
-    if count >= 1e6:
-        return f"{count / 1e6:.1f} MB"
-    return f"{count / 1e3:.0f} kB" if count >= 1e3 else count_text(count, "byte")
 
 
 _RULES: Final[tuple[Callable[[_Comparison], Iterator[Finding]], ...]] = (

@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Final
 
 from quorumseal.record.findings import Finding
+from quorumseal.terminal.words import size_text
 from quorumseal.value import Value, replace
-from quorumseal_addons.inspect.contents.changes import size_text
 from quorumseal_addons.inspect.contents.inventory import ContainedFile, Inventory
 from quorumseal_addons.inspect.contents.reader import compare_inventories, read_contents, read_inventory
 from quorumseal_addons.inspect.contents.source_files import SourceFiles

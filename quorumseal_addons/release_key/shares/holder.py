@@ -14,12 +14,11 @@ from quorumseal.governance.holders import agents_of
 from quorumseal.kernel.policy import Policy
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules import labels
 from quorumseal.rules.cases import load_case
 from quorumseal.rules.history import History
 from quorumseal.rules.policies import all_policies
 from quorumseal.rules.standing import Condition, standing_of
-from quorumseal.rules.state import LogState
+from quorumseal.rules.state import LogState, find_witnessed_status
 from quorumseal.seams.host import AgentHost
 from quorumseal.wire.messages import read_object
 from quorumseal_addons.release_key.permission import MAX_STATUS_AGE, check_may_sign
@@ -143,8 +142,8 @@ class ShareHolder:
         if not case.is_committed or standing_of(case, state, history, at=at).condition is not Condition.GOOD:
             raise ShareError("the release does not stand in this machine's copy of the log")
         check_may_sign(made.public_key, case.ceremony, state.policy)
-        statuses = history.find(labels.STATUSES, newest=1, before=state.witnessing.witnessed_status + 1)
-        if not statuses or at - statuses[0].entry.at > MAX_STATUS_AGE:
+        status = find_witnessed_status(state, history)
+        if status is None or at - status.entry.at > MAX_STATUS_AGE:
             raise ShareError("the log stands still, and may hide a revocation")
         messages = messages_of(state.root.organisation, case.request, made.public_key)
         message = next((each for each in messages if digest_of(each) == asked.message), None)
