@@ -10,7 +10,7 @@ from typing import TypeVar
 from quorumseal.kernel.ceremony import Ceremony, add_decision, open_ceremony
 from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.entries import Entry, EntryType, read_body
-from quorumseal.kernel.statements import Request
+from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.kernel.tally import Tally, count
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.refusal import require
@@ -77,6 +77,12 @@ class Case(Value):
     @property
     def is_committed(self) -> bool:
         return self.ending is Ending.COMMITTED
+
+    @property
+    def objectors(self) -> set[str]:
+        """Who rejected it.  A requester who cancels objects to nothing."""
+        decisions = (each.decision for each in self.ceremony.decisions)
+        return {each.signer for each in decisions if isinstance(each, Rejection)} - self.request.requesters
 
     @property
     def is_witnessed(self) -> bool:

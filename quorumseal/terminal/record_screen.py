@@ -161,13 +161,18 @@ def _draw_concern(screen: Screen, findings: Sequence[Finding], asked: RequestRec
         screen.say(Mark.UNKNOWN, "No program judged what the code does.")
 
 
-def _draw_exceptions(screen: Screen, request: RequestRecord) -> None:
+def exceptions_of(request: RequestRecord) -> Iterator[str]:
     if request.waivers:
         waived = names_text(request.waivers, limit=len(request.waivers))
-        screen.say(Mark.WARNING, f"The {request.kind} waives these checks: {waived}")
+        yield f"The {request.kind} waives these checks: {waived}"
     if request.lifts:
         lifted = count_text(len(request.lifts), "hold or revocation", "holds or revocations")
-        screen.say(Mark.WARNING, f"The {request.kind} lifts {lifted}: what was stopped counts again")
+        yield f"The {request.kind} lifts {lifted}: what was stopped counts again"
+
+
+def _draw_exceptions(screen: Screen, request: RequestRecord) -> None:
+    for says in exceptions_of(request):
+        screen.say(Mark.WARNING, says)
     if request.action is Action.BREAK_GLASS and request.is_open and request.lasts:
         screen.say(
             Mark.WARNING,

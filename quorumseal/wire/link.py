@@ -1,13 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """What an agent asks of its coordinator.  Every answer is unverified."""
 
-from collections.abc import Collection, Mapping, Sequence
-from typing import Protocol
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from typing import Final, Protocol
 
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
 from quorumseal.value import Value
+
+_FULL_PAGE_BYTES: Final = 1 << 20
 
 
 class LogPage(Value):
@@ -23,6 +25,20 @@ class LogPage(Value):
     """Signed; only the last page of a log has one."""
     is_last: bool
     """No page follows, of this log or of a next one."""
+
+
+def cut_pages(
+    origin: str, entries: Iterable[bytes], checkpoint: bytes, *, is_last: bool
+) -> Iterator[LogPage]:
+    """Yield a whole log, in pages that depend on its entries alone."""
+    start, page, size = 0, list[bytes](), 0
+    for data in entries:
+        if size > _FULL_PAGE_BYTES:
+            yield LogPage(origin=origin, start=start, entries=tuple(page), is_last=False)
+            start, page, size = start + len(page), [], 0
+        page.append(data)
+        size += len(data)
+    yield LogPage(origin=origin, start=start, entries=tuple(page), checkpoint=checkpoint, is_last=is_last)
 
 
 class Pending(Value):

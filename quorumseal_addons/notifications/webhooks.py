@@ -23,8 +23,8 @@ _SECRET_BYTES: Final = range(24, 65)
 _TOO_MANY_REQUESTS: Final = 429
 
 
-class Slack(Value):
-    """A chat, whose address is its secret.  It gets no button: people decide where their key is."""
+class _Hook(Value):
+    """An address that is posted to, for everybody or only for some."""
 
     address: HttpAddress
     only: frozenset[str] | None
@@ -36,6 +36,10 @@ class Slack(Value):
 
     def reaches(self, name: str) -> bool:
         return self.only is None or name in self.only
+
+
+class Slack(_Hook):
+    """A chat, whose address is its secret.  It gets no button: people decide where their key is."""
 
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
         return [tuple(names)] if names else []
@@ -57,20 +61,10 @@ class Slack(Value):
         _post(self.client, self.address, json.dumps(card).encode(), {"Content-Type": "application/json"})
 
 
-class Webhook(Value):
+class Webhook(_Hook):
     """A program, which gets one event for each recipient."""
 
-    address: HttpAddress
     secrets: tuple[bytes, ...] = field(repr=False)
-    only: frozenset[str] | None
-    client: HttpClient
-
-    @property
-    def is_personal(self) -> bool:
-        return self.only is not None and len(self.only) == 1
-
-    def reaches(self, name: str) -> bool:
-        return self.only is None or name in self.only
 
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
         return [(each,) for each in names]

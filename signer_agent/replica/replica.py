@@ -12,12 +12,11 @@ from quorumseal.refusal import Refusal
 from quorumseal.rules.history import Logged
 from quorumseal.rules.state import LogState, read_snapshot, write_snapshot
 from quorumseal.value import Value
-from quorumseal.wire.link import LogPage
+from quorumseal.wire.link import LogPage, cut_pages
 from quorumseal.wire.parcels import ForkProof, split_hashes
 from signer_agent.replica.database import ReplicaFile
 from signer_agent.replica.troubles import damaged
 
-_MAX_PAGE_BYTES: Final = 1 << 20
 _ROWS_AT_ONCE: Final = 50
 _MAX_CACHED_BYTES: Final = 8 << 10
 _read_small_entry: Final = lru_cache(maxsize=512)(read_entry)
@@ -145,20 +144,8 @@ class Replica:
         """Yield all logs as a coordinator would send them."""
         logs = self.logs()
         for log in logs:
-            start, page, page_bytes = 0, list[bytes](), 0
-            for data in self.entries(log, 0, log.size):
-                if page and page_bytes + len(data) > _MAX_PAGE_BYTES:
-                    yield LogPage(origin=log.origin, start=start, entries=tuple(page), is_last=False)
-                    start, page, page_bytes = start + len(page), [], 0
-                page.append(data)
-                page_bytes += len(data)
-            yield LogPage(
-                origin=log.origin,
-                start=start,
-                entries=tuple(page),
-                checkpoint=log.checkpoint,
-                is_last=log is logs[-1],
-            )
+            entries = self.entries(log, 0, log.size)
+            yield from cut_pages(log.origin, entries, log.checkpoint, is_last=log is logs[-1])
 
     @property
     def is_forked(self) -> bool:

@@ -10,7 +10,7 @@ from unicodedata import normalize
 
 from quorumseal.kernel.entries import Revocation
 from quorumseal.kernel.policy import Action
-from quorumseal.kernel.statements import Rejection, Request
+from quorumseal.kernel.statements import Request
 from quorumseal.record.attached import MISSING_FINDINGS, Attached
 from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
 from quorumseal.record.marks import Mark
@@ -84,7 +84,7 @@ def _find_missing_texts(case: Case, background: Background) -> Iterator[Finding]
 
 
 def _find_rejections(case: Case) -> Iterator[Finding]:
-    if rejecting := _rejecting(case):
+    if rejecting := case.objectors:
         yield _warning("rejected", f"{names_text(sorted(rejecting))} rejected it")
 
 
@@ -115,7 +115,7 @@ def _find_other_requests(request: Request, cases: Iterable[Case]) -> Iterator[Fi
     rejecting: set[str] = set()
     for case in others:
         is_settled = case.is_committed and case.request.action is Action.RELEASE  # a full quorum knew of them
-        rejecting = set() if is_settled else rejecting | _rejecting(case)
+        rejecting = set() if is_settled else rejecting | case.objectors
     if rejecting:
         yield _warning("rejected-before", f"{names_text(sorted(rejecting))} rejected this version before")
 
@@ -162,12 +162,6 @@ def _find_reach(request: Request, background: Background) -> Iterator[Finding]:
     if background.sharing_versions:
         versions = names_text(background.sharing_versions)
         yield _warning("shared-files", f"It also stops files of {request.product} {versions}")
-
-
-def _rejecting(case: Case) -> set[str]:
-    """A requester who cancels warns of nothing."""
-    decisions = (each.decision for each in case.ceremony.decisions)
-    return {each.signer for each in decisions if isinstance(each, Rejection)} - case.request.requesters
 
 
 def _looks(version: str) -> str:

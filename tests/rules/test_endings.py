@@ -155,3 +155,9 @@ def test_whoever_is_blocked_is_awaited_only_if_they_have_another_key() -> None:
     assert whose_turn(office.case(asked), office.state)["security"] == ("dan",)
     office.wait(MINUTE)
     assert (approves(office, asked, "dan"), approves(office, asked, "dan/spare")) == ("key.blocked", OK)
+
+
+@for_each_row("by, objectors", [("carol", {"carol"}), ("rita", set())])
+def test_a_requester_who_cancels_is_no_objector(by: str, objectors: set[str]) -> None:
+    office = Office()
+    assert office.case(office.reject(office.ask(), by)).objectors == objectors

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from datetime import datetime
 
 from quorumseal.kernel.policy import Action
-from quorumseal.kernel.statements import Approval, Rejection
+from quorumseal.kernel.statements import Approval
 from quorumseal.record.attached import MISSING_FINDINGS, Attached
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
@@ -76,7 +76,7 @@ def list_break_glass(audit: Audit) -> Iterator[AuditRow]:
             says = f"{_approvers_text(case)} released {case.release} by break-glass: {duties}"
         else:
             ended = "is open" if case.ending is None else f"ended as {case.ending}"
-            by = f" ({names_text(_rejecters(case))})" if case.ending is Ending.REJECTED else ""
+            by = f" ({names_text(sorted(case.objectors))})" if case.ending is Ending.REJECTED else ""
             mark, says = Mark.WARNING, f"{_requester(case)}'s break-glass of {case.release} {ended}{by}"
         written = [(each.signer, audit.text(each.text)) for each in case.declarations(Report)]
         row = describe_case(
@@ -144,14 +144,14 @@ def list_lifts(audit: Audit) -> Iterator[AuditRow]:
 def list_retries(audit: Audit) -> Iterator[AuditRow]:
     """A rejection ends one request, and nothing keeps the requester from asking other people next."""
     refused = (
-        each for each in audit.cases(Sign.REJECTION) if each.request.action.releases and _rejecters(each)
+        each for each in audit.cases(Sign.REJECTION) if each.request.action.releases and each.objectors
     )
     for product, version in dict.fromkeys((each.request.product, each.request.version) for each in refused):
         objectors: set[str] = set()
         for case in cases_of(audit.store, product, version):
             if not case.request.action.releases:
                 continue
-            objectors |= set(_rejecters(case))
+            objectors |= case.objectors
             if objectors and case.is_committed:
                 if audit.period.has(_date_of(case)):
                     who = tuple(sorted(objectors))
@@ -215,11 +215,3 @@ def _approvers(case: Case) -> tuple[str, ...]:
 
 def _approvers_text(case: Case) -> str:
     return names_text(_approvers(case))
-
-
-def _rejecters(case: Case) -> list[str]:
-    """A requester who cancels objects to nothing."""
-    decisions = (each.decision for each in case.ceremony.decisions)
-    return sorted(
-        {each.signer for each in decisions if isinstance(each, Rejection)} - case.request.requesters
-    )

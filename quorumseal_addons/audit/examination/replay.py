@@ -21,7 +21,7 @@ from quorumseal.rules.state import Folded, LogState, begin, count_note, fold
 from quorumseal.rules.statements import open_declaration
 from quorumseal.terminal.screen import endless_meter
 from quorumseal.value import Value
-from quorumseal.wire.link import LogPage
+from quorumseal.wire.link import LogPage, cut_pages
 from quorumseal.wire.parcels import ForkProof, Item
 from quorumseal_addons.audit.examination.conduct import Conduct
 from quorumseal_addons.audit.examination.scratch import Content, Mention, Scratch
@@ -29,7 +29,6 @@ from quorumseal_addons.audit.examination.words import request_of
 
 MAX_FORK_PROOFS: Final = 8
 """Of one copy.  One is enough to convict, and each may be large."""
-_MAX_PAGE_BYTES: Final = 1 << 20
 
 
 class Sign(StrEnum):
@@ -164,21 +163,8 @@ class Replay:
     def pages(self) -> Iterator[LogPage]:
         """Yield all logs again, in pages that depend on the entries alone."""
         for log in self.logs:
-            start, page, size = 0, list[bytes](), 0
-            for data in self.store.entries(log.first, log.first + log.size):
-                if size > _MAX_PAGE_BYTES:
-                    yield LogPage(origin=log.origin, start=start, entries=tuple(page), is_last=False)
-                    start, page, size = start + len(page), [], 0
-                page.append(data)
-                size += len(data)
-            is_last = log is self.logs[-1]
-            yield LogPage(
-                origin=log.origin,
-                start=start,
-                entries=tuple(page),
-                checkpoint=log.checkpoint,
-                is_last=is_last,
-            )
+            entries = self.store.entries(log.first, log.first + log.size)
+            yield from cut_pages(log.origin, entries, log.checkpoint, is_last=log is self.logs[-1])
 
 
 def _signs_of(statement: Statement) -> list[Sign]:

@@ -215,7 +215,7 @@ def _compare(old: ImagePart | None, new: ImagePart, reader: ImageReader) -> Iter
     old_upper, new_upper = reader.read(*(replace(each, first_layer=shared) for each in (old, new)))
     needs_lower = LOWER_LAYERS_NEEDED in (old_upper.incomplete, new_upper.incomplete)
     changes = compare_inventories(_ignore_lower(old_upper), _ignore_lower(new_upper), until=reader.until)
-    if shared and (needs_lower or any(map(_needs_explanation, changes))):
+    if shared and (needs_lower or any(each.is_warning for each in changes)):
         try:
             old_whole, new_whole = reader.read(old, new)
         except Refusal as reason:
@@ -224,7 +224,7 @@ def _compare(old: ImagePart | None, new: ImagePart, reader: ImageReader) -> Iter
             if not (old_whole.incomplete or new_whole.incomplete):
                 return compare_inventories(old_whole, new_whole, until=reader.until)
     if shared == len(old.layers) == len(new.layers):
-        changes = list(filter(_needs_explanation, changes))  # the rest counts files, and none was read
+        changes = [each for each in changes if each.is_warning]  # the rest counts files; none was read
     text = f"{shared} of its {len(new.layers)} layers are as before"
     return [*changes, fact("layers", text)] if shared else changes
 
@@ -233,14 +233,9 @@ def _ignore_lower(upper: Inventory) -> Inventory:
     return replace(upper, incomplete="") if upper.incomplete == LOWER_LAYERS_NEEDED else upper
 
 
-def _needs_explanation(change: Finding) -> bool:
-    return change.is_warning
-
-
 def _compare_settings(old: ImagePart | None, new: ImagePart, reader: ImageReader) -> Iterable[Finding]:
     """Compare how both start, without any layer."""
     parts = (replace(each, first_layer=len(each.platform.layers)) for each in (old, new) if each)
     *before, now = reader.read(*parts)
-    return filter(
-        _needs_explanation, compare_inventories(before[0] if before else None, now, until=reader.until)
-    )
+    changes = compare_inventories(before[0] if before else None, now, until=reader.until)
+    return [each for each in changes if each.is_warning]

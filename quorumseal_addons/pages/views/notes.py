@@ -9,9 +9,9 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record, RequestRecord, Task
 from quorumseal.rules.cases import Ending
+from quorumseal.terminal.record_screen import exceptions_of
 from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value
-from quorumseal_addons.pages.views.release import exceptions_of
 from quorumseal_addons.pages.views.row import ReleaseRow, row_of, signers_of
 
 _HEADINGS: Final = (

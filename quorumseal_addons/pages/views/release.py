@@ -7,11 +7,11 @@ from typing import Final
 from quorumseal.governance.plan import witness_owner
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
-from quorumseal.record.record import Record, RequestRecord, State, Task
+from quorumseal.record.record import Record, State, Task
 from quorumseal.record.requests import SharedFinding
 from quorumseal.record.timeline import Event
+from quorumseal.terminal.record_screen import exceptions_of
 from quorumseal.terminal.verdict_line import Viewer, next_commands, request_line, verdict_line
-from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value, replace
 from quorumseal_addons.pages.views.row import badge_of, is_routine
 
@@ -107,12 +107,3 @@ class ReleaseView:
     def symbol_of(event: Event) -> str:
         """Of an event that nobody signed."""
         return "out" if event.what.endswith("witnessed") else "clock"
-
-
-def exceptions_of(request: RequestRecord) -> Iterator[str]:
-    if request.waivers:
-        waived = names_text(request.waivers, limit=len(request.waivers))
-        yield f"The {request.kind} waives these checks: {waived}"
-    if request.lifts:
-        lifted = count_text(len(request.lifts), "hold or revocation", "holds or revocations")
-        yield f"The {request.kind} lifts {lifted}: what was stopped counts again"

@@ -11,7 +11,6 @@ from quorumseal.wire.parcels import ForkProof, SignedItem, read_parcel
 from signer_agent.agent import Agent
 from signer_agent.parcel_link import ParcelLink
 from signer_agent.parcels import deliver_parcel, write_copy
-from signer_agent.replica import replica
 from tests.stage.agents import Laptops, branch_of, code_of
 from tests.stage.documents import approval, sign
 from tests.stage.office import ROLES
@@ -23,7 +22,7 @@ NOTES = DecisionNotes(reason=REASON.digest).to_json()
 @pytest.fixture(autouse=True)
 def small_pages_in_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(replica, "_MAX_PAGE_BYTES", 2000)
+    monkeypatch.setattr("quorumseal.wire.link._FULL_PAGE_BYTES", 2000)
 
 
 def carried(laptops: Laptops, out: str | None = "signed") -> Agent:
