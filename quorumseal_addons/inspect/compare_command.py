@@ -21,7 +21,7 @@ from quorumseal.terminal.words import count_text
 from quorumseal.value import plain
 from quorumseal_addons.inspect.contents.reader import compare_inventories, read_inventory
 from quorumseal_addons.inspect.contents.source_files import read_source_files
-from quorumseal_addons.inspect.findings_screen import draw_findings
+from quorumseal_addons.inspect.findings_screen import draw_unsigned_findings
 
 ABOUT: Final = """\
 Show what is new in an artifact since the release before, the worst first. It
@@ -60,7 +60,7 @@ def run(arguments: Namespace) -> int:
     else:
         screen = Screen(sys.stdout)
         screen.say(*_describe(warnings, as_name(Path(arguments.new).name)))
-        draw_findings(screen, findings)
+        draw_unsigned_findings(screen, findings)
         screen.command("See every name:", _again(arguments, "--json"))
         if not images:
             screen.command("Read the change:", _again(arguments, "--diff"))

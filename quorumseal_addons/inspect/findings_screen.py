@@ -13,7 +13,7 @@ _MAX_SHOWN_FINDINGS: Final = 20
 _MAX_QUOTED_LINES: Final = 4
 
 
-def draw_findings(screen: Screen, findings: Sequence[Finding]) -> None:
+def draw_unsigned_findings(screen: Screen, findings: Sequence[Finding]) -> None:
     for finding in findings[:_MAX_SHOWN_FINDINGS]:
         screen.say(finding.mark, visible(finding.says), indent=GAP)
         for quote in finding.quotes[:MAX_QUOTES]:

@@ -210,6 +210,14 @@ def test_what_nobody_can_read_is_listed_as_not_looked_into(
     assert len(screen) < 1_000
 
 
+def test_a_name_of_pages_keeps_its_beginning_and_its_end(tmp_path: Path) -> None:
+    name = "lib/" + "é" * 3_000 + ".js"
+    (file,) = change_of(tmp_path, npm({}), tgz(entry("package/a", pax={"path": f"package/{name}"}))).files[
+        -1:
+    ]
+    assert re.fullmatch("lib/é{116}…é{117}.js", file.name)
+
+
 def test_a_long_line_hides_no_other_line_of_its_file(tmp_path: Path) -> None:
     _, screen = with_file(tmp_path, "a.txt", "x" * 2_000 + "\nsteal()\n")
     assert "xxx⟨… 2,001 characters⟩\n+ │ steal()\n" in screen

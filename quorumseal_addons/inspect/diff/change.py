@@ -12,7 +12,7 @@ from quorumseal.value import Value
 
 MAX_LINE_CHARS: Final = 1_000
 """A longer line is minified, or made to hide something."""
-NOT_JUDGED: Final = "From the packages themselves. No program judged what the code does."
+CAVEAT: Final = "From the packages themselves. No program judged what the code does."
 
 
 @unique

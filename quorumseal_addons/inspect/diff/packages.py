@@ -25,6 +25,7 @@ MAX_READ_BYTES: Final = 8 << 20
 MAX_SHOWN_CHARS: Final = 4 << 20
 """Of all together.  A line counts as if it had some more:"""
 _CHARS_OF_A_LINE: Final = 30
+_NAME_END_CHARS: Final = 120
 _NOW_UNREAD: Final = warning("now-unread", "Code that people could read has changed, and not all is shown")
 
 
@@ -68,7 +69,8 @@ class ChangeReader:
         before = old.inventory if old else None
         findings = compare_inventories(before, new.inventory, until=self._until, source=self._source)
         self.findings += [place_finding(each, place) if place else each for each in findings]
-        files = [*self._list_files(before.files if before else {}, new.inventory.files)]
+        earlier = before.files if before else {}
+        files = [*self._list_files(earlier, new.inventory.files)]
         places = Places(findings, [each.name for each in files])
         files = [replace(each, warnings=tuple(dict.fromkeys(places.naming(each.name)))) for each in files]
         files.sort(key=_order)
@@ -79,15 +81,12 @@ class ChangeReader:
         old_texts, new_texts = old.read(names, self._until) if old else {}, new.read(names, self._until)
         for file in files:
             if file.change is not Fate.REMOVED:
-                sizes = [
-                    each.files[file.name]
-                    for each in (new.inventory, before)
-                    if each and file.name in each.files
-                ]
-                file = self._fill(file, old_texts.get(file.name), new_texts.get(file.name), sizes, places)
+                was, now = earlier.get(file.name), new.inventory.files[file.name]
+                file = self._fill(file, old_texts.get(file.name), new_texts.get(file.name), was, now, places)
             if file.unread and _is_readable_code(file.name, old_texts.get(file.name)):
                 file = replace(file, warnings=(*file.warnings, _NOW_UNREAD))
-            self._files.append(replace(file, name=f"{place}: {file.name}") if place else file)
+            name = f"{place}: {file.name}" if place else file.name
+            self._files.append(replace(file, name=_shorten(name)))
 
     def finish(self, title: str) -> Change:
         findings = [*self.findings]
@@ -116,14 +115,15 @@ class ChangeReader:
         file: ChangedFile,
         old: bytes | None,
         new: bytes | None,
-        both: Sequence[ContainedFile],
+        was: ContainedFile | None,
+        now: ContainedFile,
         places: Places,
     ) -> ChangedFile:
-        """Return a file with its lines, or with the reason why it has none.  ``both`` begins with the new."""
-        size = size_text(both[0].size) + "".join(f" (was {size_text(each.size)})" for each in both[1:])
-        if both[0].is_program if new is None else _is_binary(file.name, new):
+        """Return a file with its lines, or why it has none.  A text is None if it was not read."""
+        size = size_text(now.size) + (f" (was {size_text(was.size)})" if was else "")
+        if now.is_program if new is None else _is_binary(file.name, new):
             return replace(file, unread=f"binary, {size}")
-        if both[0].size > MAX_FILE_BYTES or (new is not None and new.count(b"\n") > MAX_LINES):
+        if now.size > MAX_FILE_BYTES or (new is not None and new.count(b"\n") > MAX_LINES):
             return replace(file, unread=f"too large, {size}")
         no_room = replace(file, unread=f"there is no room or time for more, {size}")
         if new is None or self._room <= 0:
@@ -153,6 +153,11 @@ def read_files(paths: Sequence[str], source: SourceFiles | None, *, until: float
     reader = ChangeReader(source, until=until)
     reader.add(before[0] if before else None, new)
     return reader.finish(" to ".join(each.name for each in packages))
+
+
+def _shorten(name: str) -> str:
+    """Spelt out, thousands of the longest names would take minutes."""
+    return name if len(name) <= 2 * _NAME_END_CHARS else f"{name[:_NAME_END_CHARS]}…{name[-_NAME_END_CHARS:]}"
 
 
 def _installed(file: ContainedFile) -> tuple[str, str, bool]:

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from markupsafe import Markup, escape
 
-from quorumseal_addons.inspect.diff.change import NOT_JUDGED, Change
+from quorumseal_addons.inspect.diff.change import CAVEAT, Change
 from quorumseal_addons.inspect.diff.screen import line_text
 from quorumseal_addons.pages.rendering import STATIC, environment
 
@@ -14,7 +14,7 @@ def draw_page(change: Change) -> str:
     template = environment().from_string(Path(__file__).with_suffix(".html").read_text("utf-8"))
     return template.render(
         change=change,
-        not_judged=NOT_JUDGED,
+        caveat=CAVEAT,
         style=Markup((STATIC / "pages.css").read_text("utf-8")),  # noqa: S704 - our own file
         text_of=lambda line: escape(line_text(line)),
     )

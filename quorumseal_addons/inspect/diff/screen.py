@@ -10,8 +10,8 @@ from quorumseal.terminal.foreign_text import as_name, visible
 from quorumseal.terminal.layout import GAP, Look, break_word, columns
 from quorumseal.terminal.screen import Screen
 from quorumseal.value import plain
-from quorumseal_addons.inspect.diff.change import NOT_JUDGED, Change, ChangedFile, Line
-from quorumseal_addons.inspect.findings_screen import draw_findings
+from quorumseal_addons.inspect.diff.change import CAVEAT, Change, ChangedFile, Line
+from quorumseal_addons.inspect.findings_screen import draw_unsigned_findings
 
 _FENCE, _GOES_ON = " │ ", " ┆ "
 _ENDS: Final = {"\r\n": "␍", "\n": "", "": "⟨no line end⟩"}
@@ -23,8 +23,8 @@ def draw_change(change: Change, look: Look) -> str:
     text = StringIO()
     screen = Screen(text, look)
     screen.say(change.mark, f"{visible(change.title)}: {change.summary}")
-    screen.add(NOT_JUDGED)
-    draw_findings(screen, change.warnings)
+    screen.add(CAVEAT)
+    draw_unsigned_findings(screen, change.warnings)
     for file in change.files:
         screen.line()
         _draw_name(screen, file, look)
@@ -43,7 +43,7 @@ def draw_change(change: Change, look: Look) -> str:
 def _draw_name(screen: Screen, file: ChangedFile, look: Look) -> None:
     name = ": ".join(map(as_name, file.name.split(": ", 1)))
     room = look.width - len(GAP) - columns(name) - len(file.summary)
-    screen.say(file.mark, (name + " " * max(room, len(GAP)) + file.summary).rstrip())
+    screen.say(file.mark, name + " " * max(room, len(GAP)) + file.summary)
 
 
 def _draw_line(line: Line, look: Look) -> str:
