@@ -11,6 +11,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from tests.stage.team import Team, gather
+from tests.stage.vault import Vault, running_vault
 
 DEEP = bool(os.environ.get("QUORUMSEAL_DEEP"))
 PURE = ("kernel", "proofs", "rules", "record", "governance")
@@ -78,6 +79,13 @@ def team(tmp_path: Path) -> Iterator[Team]:
     (tmp_path / "team").mkdir()
     with gather(tmp_path / "team") as gathered:
         yield gathered
+
+
+@pytest.fixture(scope="session")
+def vault(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Vault]:
+    """A real one; programs find it by ``vault.environment``."""
+    with running_vault(tmp_path_factory.mktemp("vault")) as running:
+        yield running
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
