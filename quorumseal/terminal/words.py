@@ -25,6 +25,6 @@ def names_text(
 
 
 def size_text(count: int) -> str:
-    if count >= 1e5:
+    if count >= 1e6:
         return f"{count / 1e6:.1f} MB"
     return f"{count / 1e3:.0f} kB" if count >= 1e3 else count_text(count, "byte")
