@@ -4,12 +4,14 @@
 import json
 from collections.abc import Iterable, Iterator, Mapping, Set
 from datetime import datetime, time
+from itertools import groupby
 from typing import Final
 
 from quorumseal.governance.plan import Plan
 from quorumseal.kernel.policy import ReleaseKey, Rule
 from quorumseal.kernel.signers import load_key
 from quorumseal.rules.calendar import write_span
+from quorumseal.rules.terms import Terms
 from quorumseal.value import instant_text
 
 _FILE: Final = """\
@@ -66,6 +68,19 @@ break_glass_per_quarter = {terms.break_glass_per_quarter}
 # widget = "github.com/acme/widget"
 [sources]
 {sources}
+# A pipeline's job may ask for a release by its forge's token, when somebody
+# pushes the tag vVERSION.  The coordinator has the key of its machine.
+# [jobs.widget]
+# machine = "pipelines"
+# forge = "github"
+# issuer = "https://token.actions.githubusercontent.com"
+# repository = "github.com/acme/widget"
+# repository_id = "456789"
+# workflow = ".github/workflows/release.yml"
+# Who may push it, by the numbers of their accounts:
+# [accounts."github.com"]
+# alice = "583231"
+{jobs}
 # Business time.  A zone is like "Europe/Berlin", a holiday like "2027-01-01".
 [calendar]
 {calendar}"""
@@ -94,6 +109,7 @@ def write_plan(plan: Plan) -> str:
         veto_window=_toml(write_span(terms.veto_window)),
         report_within=_toml(write_span(terms.report_within)),
         sources=_lines((each.product, each.repository) for each in terms.sources or ()),
+        jobs="".join(_job_tables(terms)),
         calendar=_lines(terms.calendar.to_json().items()),
     )
 
@@ -102,6 +118,14 @@ def write_release_key(listed: ReleaseKey) -> str:
     key = load_key(listed.key)
     fields = ("key", key.ssh_line if key and key.is_plain else "unusable"), ("products", listed.products)
     return f"[[release_key]]\n{_lines(fields)}"
+
+
+def _job_tables(terms: Terms) -> Iterator[str]:
+    for job in terms.jobs or ():
+        yield f"[jobs.{_key(job.product)}]\n"
+        yield _lines(each for each in job.to_json().items() if each[0] != "product")
+    for host, accounts in groupby(terms.accounts or (), key=lambda each: each.host):
+        yield f"[accounts.{_toml(host)}]\n{_lines((each.name, each.number) for each in accounts)}"
 
 
 def _expires(at: datetime | None) -> str:
@@ -130,8 +154,12 @@ def _lines(pairs: Iterable[tuple[str, object]]) -> str:
 
 
 def _pair(name: str, value: object) -> str:
+    return f"{_key(name)} = {_toml(value)}"
+
+
+def _key(name: str) -> str:
     """A dot in a bare key would begin a table."""
-    return f"{_toml(name) if '.' in name else name} = {_toml(value)}"
+    return _toml(name) if "." in name else name
 
 
 def _toml(value: object) -> str:

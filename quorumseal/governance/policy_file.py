@@ -147,12 +147,31 @@ def _read_terms(whole: Fields) -> Terms:
     sources = _table(whole, "sources")
     if products := sorted(_keys(sources)):
         signed["sources"] = [{"product": each, "repository": sources.text(each)} for each in products]
+    if jobs := _read_jobs(_table(whole, "jobs")):
+        signed["jobs"] = jobs
+    if accounts := _read_accounts(_table(whole, "accounts")):
+        signed["accounts"] = accounts
     calendar = _table(whole, "calendar")
     given = {name: calendar.value(name) for name in calendar.names()}
     calendar = Fields({**Calendar().to_json(), **given}, calendar.where)
     terms = replace(Terms.read(Fields(signed, fields.where)), calendar=Calendar.read(calendar))
     calendar.require_all_read()
     return terms
+
+
+def _read_jobs(table: Fields) -> list[JsonValue]:
+    jobs = {product: table.object(product) for product in sorted(_keys(table))}
+    names = "machine", "forge", "issuer", "repository", "repository_id", "workflow"
+    return [{"product": product, **{name: job.text(name) for name in names}} for product, job in jobs.items()]
+
+
+def _read_accounts(table: Fields) -> list[JsonValue]:
+    hosts = {host: table.object(host) for host in sorted(table.names())}
+    return [
+        {"host": host, "name": name, "number": people.text(name)}
+        for host, people in hosts.items()
+        for name in sorted(_keys(people))
+    ]
 
 
 def _read_duration(text: str) -> timedelta:

@@ -15,6 +15,16 @@ from quorumseal.rules.notes import find_notes
 _REPOSITORY: Final = (
     r"[a-z0-9][a-z0-9.-]*(/[A-Za-z0-9._~-]+)+(?<!\.git)(@refs/(heads|tags)/([A-Za-z0-9@._/+#-]+\*?|\*))?"
 )
+_HOST: Final = r"[a-z0-9][a-z0-9.:-]*"
+_NUMBER: Final = r"[1-9][0-9]{0,19}"
+_JOB_SPELLINGS: Final = {
+    "forge": ("github|gitlab", "github or gitlab"),
+    # Whoever could change an issuer's keys on their way could write its tokens.
+    "issuer": (r"(https://[a-z0-9.-]+|http://127\.0\.0\.1)(:\d+)?(/[\w.~-]+)*", "https://gitlab.com"),
+    "repository": (_HOST + r"(/[\w.~-]+)+(?<!\.git)", "github.com/acme/widget"),
+    "repository_id": (_NUMBER, "456789"),
+    "workflow": (r"[\w.-]+(/[\w.-]+)*", ".github/workflows/release.yml"),
+}
 MIN_NEEDED_HOLDERS: Final = 2
 MAX_HOLDERS: Final = 50
 Confirmation: TypeAlias = Annotated[bytes, hex_format(64)]
@@ -36,6 +46,41 @@ class Source(JsonObject):
     def check(self) -> None:
         if not re.fullmatch(_REPOSITORY, self.repository):  # with another spelling, nothing would ever pass
             raise FormatError(f"write the source of {self.product} like github.com/acme/widget@refs/tags/*")
+
+
+class Job(JsonObject):
+    """The job of a pipeline that may ask for a product's releases, by its forge's token."""
+
+    product: Name
+    machine: Name
+    """It signs the request.  The coordinator has its key, so agents believe only the token."""
+    forge: str
+    issuer: str
+    repository: str
+    repository_id: str
+    """A name can pass to another owner, and a number cannot."""
+    workflow: str
+
+    @property
+    def host(self) -> str:
+        return self.repository.partition("/")[0]
+
+    def check(self) -> None:
+        for name, (pattern, example) in _JOB_SPELLINGS.items():
+            if not re.fullmatch(pattern, getattr(self, name), re.ASCII):
+                raise FormatError(f"write the {name} of the job of {self.product} like {example}")
+
+
+class Account(JsonObject):
+    """A person's account at a forge."""
+
+    host: str
+    name: Name
+    number: str
+
+    def check(self) -> None:
+        if not re.fullmatch(f"{_HOST} {_NUMBER}", f"{self.host} {self.number}"):
+            raise FormatError(f'write an account like {self.name} = "583231", under [accounts."github.com"]')
 
 
 class Making(JsonObject):
@@ -78,6 +123,16 @@ class Terms(JsonObject):
     sources: Annotated[tuple[Source, ...], Between(1)] | None = None
     holders: KeyHolders | None = None
     """At most one release key is in shares."""
+    jobs: Annotated[tuple[Job, ...], Between(1)] | None = None
+    accounts: Annotated[tuple[Account, ...], Between(1)] | None = None
+
+    @property
+    def job_machines(self) -> frozenset[str]:
+        """No request of theirs is approved without a token, for whatever product."""
+        return frozenset(each.machine for each in self.jobs or ())
+
+    def job_of(self, product: str) -> Job | None:
+        return next((each for each in self.jobs or () if each.product == product), None)
 
     def source_of(self, product: str) -> str | None:
         return next((each.repository for each in self.sources or () if each.product == product), None)
