@@ -5,6 +5,7 @@ import binascii
 import os
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from itertools import islice
 from typing import Final
 
@@ -17,6 +18,7 @@ from quorumseal.kernel.verifier import Question
 from quorumseal.refusal import Refusal, require
 
 SUFFIX: Final = ".quorumseal.json"
+COPIES_SUFFIX: Final = ".signed-copies.json"
 # Anybody may have filled the folder.  Beyond these limits the consumer must name the bundle.
 MAX_BUNDLES: Final = 10_000
 MAX_BYTES_SEARCHED: Final = 64 << 20
@@ -52,6 +54,14 @@ def find_bundles(folder: str, question: Question) -> list[str]:
     for path, request in requests_with(name):
         if any(each.name.rpartition("/")[2] == name for each in request.artifacts):
             return [path]
+    return []
+
+
+def find_copies(folder: str) -> list[str]:
+    """Return what looks like a release key's statements about signed copies; two are enough to tell."""
+    with suppress(OSError), os.scandir(folder or os.curdir) as entries:
+        names = (each.name for each in entries if each.name.endswith(COPIES_SUFFIX))
+        return [os.path.join(folder, name) for name in islice(names, 2)]
     return []
 
 

@@ -11,8 +11,8 @@ from typing import TypeAlias
 from quorumseal.artifacts.digests import find_files, hash_files
 from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import Exit, ExplainedError, exit_code_of
-from quorumseal.cli.table import IMAGE_VERIFIERS, TIMESTAMP_VERIFIERS
-from quorumseal.consumer.bundles import check_bundle_name, find_bundles
+from quorumseal.cli.table import COPY_VERIFIERS, IMAGE_VERIFIERS, TIMESTAMP_VERIFIERS
+from quorumseal.consumer.bundles import check_bundle_name, find_bundles, find_copies
 from quorumseal.consumer.explanations import explaining
 from quorumseal.consumer.knowledge import Knowledge, add_status_beside, gather_knowledge
 from quorumseal.kernel import verifier
@@ -42,6 +42,7 @@ class Demands(Value):
     at: datetime
     require_timestamp: str | None = None
     """The file with the root certificate of a timestamp authority."""
+    signed_copies: bool = False
 
     def __post_init__(self) -> None:
         if "" in (self.product, self.version):
@@ -59,6 +60,14 @@ class Verified(Value):
     """Up to when witnesses confirm that it is not revoked; None if no status file tells."""
     timestamped_at: datetime | None = None
     """By when its commit existed; None unless a timestamp was demanded."""
+    copied_by: str | None = None
+    """The release key that says what was made of the approved files; None unless copies were allowed."""
+
+    @property
+    def signed_copies(self) -> tuple[str, ...]:
+        """The files that no quorum saw: they rest on that key's word."""
+        approved, pairs = set(self.request.artifacts), zip(self.files, self.release.artifacts, strict=True)
+        return tuple(file.path for file, each in pairs if each not in approved) if self.copied_by else ()
 
     @property
     def request(self) -> Request:
@@ -100,6 +109,7 @@ def verify(
     allow_drill: bool = False,
     offline: bool = False,
     require_timestamp: AnyPath | None = None,
+    signed_copies: bool = False,
     at: datetime | None = None,
 ) -> Verified:
     """Return the release that these files or folders are, as ``quorumseal verify`` does; print nothing.
@@ -118,6 +128,7 @@ def verify(
         allow_drill=allow_drill,
         offline=offline,
         require_timestamp=None if require_timestamp is None else os.fspath(require_timestamp),
+        signed_copies=signed_copies,
         at=at or datetime.now(UTC),
     )
     return verify_paths([os.fspath(path) for path in paths], os.fspath(trust), demands, no_progress)
@@ -126,11 +137,27 @@ def verify(
 def verify_paths(paths: Sequence[str], trust: str, demands: Demands, progress: Progress) -> Verified:
     if not paths:
         raise ExplainedError("usage.arguments", "There is nothing to verify", "Name a file or a folder.")
-    named = (path for path in (trust, demands.bundle, demands.status) if path is not None)
+    named = [path for path in (trust, demands.bundle, demands.status) if path is not None]
     beside = folder_of(paths[0])
     with _leading(name_paths(paths)):
         known = add_status_beside(gather_knowledge(trust, demands.status, offline=demands.offline), beside)
-        return judge(hash_files(find_files(paths, excluded=named), progress), beside, known, demands)
+        if demands.signed_copies:
+            if not COPY_VERIFIERS:
+                raise ExplainedError("usage.install", "This Quorumseal reads no copies", "Install all of it.")
+            copies: Verified = import_module(COPY_VERIFIERS[0]).judge_copies(
+                paths, named, known, demands, progress
+            )
+            return copies
+        try:
+            return judge(hash_files(find_files(paths, excluded=named), progress), beside, known, demands)
+        except ExplainedError as refusal:
+            if refusal.code in ("artifact.other", "bundle.missing") and any(
+                map(find_copies, (paths[0], beside))
+            ):
+                refusal.next_step = (
+                    "It may be a signed copy. To take the release key's word for that, add --signed-copies."
+                )
+            raise
 
 
 def verify_image(address: str, trust: str, demands: Demands) -> Verified:
@@ -150,7 +177,9 @@ def judge_image(address: str, known: Knowledge, demands: Demands) -> Verified:
         raise
 
 
-def judge(files: tuple[File, ...], beside: str, known: Knowledge, demands: Demands) -> Verified:
+def judge(
+    files: tuple[File, ...], beside: str, known: Knowledge, demands: Demands, *, needs_files: bool = True
+) -> Verified:
     """Verify hashed files by the bundle that is named, or else by those in the folder ``beside``."""
     question = Question(
         files=files,
@@ -158,6 +187,7 @@ def judge(files: tuple[File, ...], beside: str, known: Knowledge, demands: Deman
         version=demands.version,
         renamed=demands.renamed,
         allow_break_glass=demands.allow_break_glass,
+        needs_files=needs_files,
     )
     try:
         with explaining(organisation=known.trust.organisation):

@@ -4,6 +4,7 @@
 from collections.abc import Iterator, Sequence
 from datetime import datetime
 
+from quorumseal.cli.refusals import fact_text
 from quorumseal.consumer.knowledge import Knowledge
 from quorumseal.consumer.verification import Verified, name_paths
 from quorumseal.kernel.statements import Approval
@@ -23,6 +24,10 @@ def draw_verified(screen: Screen, verified: Verified, paths: Sequence[str]) -> N
     if until := verified.provisional_until:
         how = f"a break-glass release by {organisation} of {day}. It counts only until {time_text(until)}."
         screen.say(Mark.WARNING, f"{what}, {how}")
+    elif copies := verified.signed_copies:
+        screen.say(Mark.WARNING, f"{what} with signatures added, says {organisation}'s release key")
+        screen.add(f"Only that key vouches for {fact_text('files', copies)}.")
+        screen.say(Mark.PROVED, f"{organisation} approved the unsigned files on {day}")
     else:
         screen.say(Mark.PROVED, f"{what}, as {organisation} approved it on {day}")
 
@@ -97,6 +102,11 @@ def verified_json(verified: Verified) -> dict[str, object]:
         "bundle": verified.bundle,
         "policy": release.commit.ceremony.policy.digest,
         **({"timestamped_at": instant_text(verified.timestamped_at)} if verified.timestamped_at else {}),
+        **(
+            {"signed_copies": verified.signed_copies, "release_key": verified.copied_by}
+            if verified.copied_by
+            else {}
+        ),
     }
 
 

@@ -5,6 +5,7 @@
 ``permission`` says when.  The coordinator's ``service`` sees to the ``delivery``: it puts ``questions`` to
 the key's ``machine``, which answers by ``sign_command``, and neither trusts the other.  ``create_command``
 makes a key, and ends with the ``consumer_lines``.  ``shares`` is a key that no one machine has.
+``copies`` lets stock signers put their own signatures into the files.
 """
 
 from typing import Final

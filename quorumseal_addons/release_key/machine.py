@@ -12,9 +12,10 @@ from quorumseal.cli.files import open_plain_file, read_bytes, replace_file
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, read_payload, write_file
 from quorumseal.kernel.entries import Outcome
 from quorumseal.kernel.policy import Root
+from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status import StatusFile, VerifiedStatus, open_status
 from quorumseal.kernel.trust import Trust
-from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 from quorumseal.refusal import require
 from quorumseal.rules.standing import open_whole_release
 from quorumseal.value import replace
@@ -46,18 +47,22 @@ def read_memory(folder: Path) -> MachineMemory:
 
 
 def answer(question: MachineQuestion, folder: Path, key: PrivateKey, *, at: datetime) -> Answer:
-    """Sign a release that verifies whole, with a fresh status that lists it."""
+    request = open_question(question, folder, key.public, at=at)
+    root = read_payload(read_file(question.status, StatusFile).signed.roots[-1].payload, Root)
+    return Answer(signatures=tuple(map(key.sign, messages_of(root.organisation, request, key.public))))
+
+
+def open_question(question: MachineQuestion, folder: Path, key: PublicKey, *, at: datetime) -> Request:
+    """Return a release that the key may sign: it verifies whole, with a fresh status that lists it."""
     with _taking_turns(folder):
         trust, status = _learn(question.status, folder)
-        strict = replace(
-            trust, status_required=True, max_signed_age=MAX_STATUS_AGE, max_witnessed_age=MAX_STATUS_AGE
-        )
-        commit = open_whole_release(question.bundle, strict, status=status, at=at)
-        require(commit.entry.digest in status.commits, "release.unlisted")
-        check_may_sign(key.public, commit.ceremony, status.policy)
-        root = read_payload(read_file(question.status, StatusFile).signed.roots[-1].payload, Root)
-        messages = messages_of(root.organisation, commit.ceremony.request, key.public)
-        return Answer(signatures=tuple(map(key.sign, messages)))
+    strict = replace(
+        trust, status_required=True, max_signed_age=MAX_STATUS_AGE, max_witnessed_age=MAX_STATUS_AGE
+    )
+    commit = open_whole_release(question.bundle, strict, status=status, at=at)
+    require(commit.entry.digest in status.commits, "release.unlisted")
+    check_may_sign(key, commit.ceremony, status.policy)
+    return commit.ceremony.request
 
 
 def _learn(status_file: bytes, folder: Path) -> tuple[Trust, VerifiedStatus]:

@@ -10,7 +10,13 @@ from typing import Final
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file, write_file
 from quorumseal.keys.sources import resolve_source, unlock_key
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
+from quorumseal.rules.images import images_in
+from quorumseal.terminal.foreign_text import as_name
+from quorumseal.terminal.screen import Screen
+from quorumseal_addons.release_key.copies.signing import sign_copies
 from quorumseal_addons.release_key.machine import KEY_NAME, answer
 from quorumseal_addons.release_key.questions import MachineQuestion
 
@@ -19,7 +25,13 @@ Sign a release with the release key, if its whole quorum has approved it and
 it still stands. This needs no network.
 
 The coordinator runs this, with a bundle and a status file on standard input.
-Neither is believed: both are verified by the root that the folder pins."""
+Neither is believed: both are verified by the root that the folder pins.
+
+With --by, your script signs each approved file or image, as with jsign or
+rpmsign. Standard input and output are then tar archives:
+
+  tar -c widget@1.0.quorumseal.json status.json -C dist . |
+    quorumseal release-key sign DIR --by ./sign | tar -x -C signed"""
 
 _WORDS: Final = {
     "root.not_pinned": "it is of another organisation",
@@ -31,6 +43,9 @@ _WORDS: Final = {
     "release.revoked_key": "it rests on a revoked key",
     "release.provisional": "it is a break-glass",
     "quorum.short": "an approval is missing",
+    "sign.image": "the address of an image is unfit for a script",
+    "request.name_character": "a file's name could be read as a command",
+    "format.unknown": "a bundle and then a status file must come first",
 }
 
 
@@ -38,6 +53,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
         "folder", type=Path, metavar="DIR", help="the folder that release-key create has made"
     )
+    parser.add_argument("--by", type=Path, metavar="SCRIPT", help="it signs one file or image at a time")
     add_key_options(parser)
 
 
@@ -58,17 +74,34 @@ def key_source(folder: Path, named: str | None) -> str:
 
 def run(arguments: Namespace) -> int:
     key = unlock_key(key_source(arguments.folder, arguments.key), arguments.passphrase_file)
-    question = _read_question()
     try:
-        signed = answer(question, arguments.folder, key, at=datetime.now(UTC))
+        if arguments.by is not None:
+            _sign_by(arguments.by, arguments.folder, key)
+        else:
+            signed = answer(_read_question(), arguments.folder, key, at=datetime.now(UTC))
+            sys.stdout.write(write_file(signed).decode() + "\n")
     except ExplainedError:
         raise
     except Refusal as refusal:
         reason = f"Nothing was signed: {_WORDS.get(refusal.code, 'the release does not verify')}"
         next_step = "If the release stands, compare the clocks, and audit the log."
         raise ExplainedError(refusal.code, reason, next_step) from None
-    sys.stdout.write(write_file(signed).decode() + "\n")
     return Exit.DONE
+
+
+def _sign_by(script: Path, folder: Path, key: PrivateKey) -> None:
+    if sys.stdin.isatty() or sys.stdout.isatty():
+        reason = "With --by, standard input and output are tar archives"
+        raise ExplainedError("usage.arguments", reason, "quorumseal release-key sign --help has an example.")
+    request, shipped = sign_copies(
+        sys.stdin.buffer, sys.stdout.buffer, folder, key, script, lambda: datetime.now(UTC)
+    )
+    screen, approved = Screen(sys.stderr), {each.name: each for each in request.artifacts}
+    screen.say(Mark.FACT, f"{request.product} {request.version} has its quorum, and the script has run")
+    for each in shipped:
+        how = "unchanged" if approved.get(each.name) == each else "changed"
+        screen.item(how if each.name in approved else "made", as_name(each.name))
+    screen.facts(("image", each.pinned) for each in images_in(request.artifacts))
 
 
 def _read_question() -> MachineQuestion:

@@ -1,0 +1,57 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The release key's word that files are shipped, and made from approved ones.  Format 1 does not know it."""
+
+from collections.abc import Sequence
+
+from quorumseal.kernel.documents import (
+    MAX_DOCUMENT_BYTES,
+    Predicate,
+    Subject,
+    check_spelling,
+    read_payload_about,
+    write_payload,
+)
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.signers import load_key
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.verifier import VerifiedRelease
+from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
+from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
+from quorumseal.proofs.strict_json.document import canonical_json, read_json
+from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.objects import Digest
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules.images import files_in
+
+
+class Derivation(Predicate):
+    """Its subjects are what is shipped."""
+
+    TYPE = "https://quorumseal.dev/derivation/v1"
+
+    request: Digest
+    approved: tuple[Subject, ...]
+
+
+def write_statement(request: Request, shipped: Sequence[Subject], key: PrivateKey) -> bytes:
+    said = Derivation(request=request.digest, approved=files_in(request.artifacts))
+    return canonical_json(sign_payload(write_payload(said, shipped), key).to_json())
+
+
+def open_statement(data: bytes, release: VerifiedRelease) -> tuple[PublicKey, tuple[Subject, ...]]:
+    """Return a release key of the product, and what it says was made of a release."""
+    ceremony, newest = release.commit.ceremony, release.newest_policy
+    request, revoked = ceremony.request, {each.id for each in newest.revoked_keys}
+    listed = (*ceremony.policy.release_keys, *newest.release_keys)
+    keys = [each.key for each in listed if request.product in each.products and each.key.id not in revoked]
+    envelope = Envelope.read(Fields(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
+    check_spelling(envelope.to_json(), data)
+    key = next((each for each in map(load_key, keys) if each and envelope.is_signed_by(each)), None)
+    if key is None:
+        raise Refusal("copies.signature")
+    subjects = Fields(read_json(envelope.payload, max_bytes=MAX_DOCUMENT_BYTES)).objects("subject")
+    shipped = tuple(map(Subject.read, subjects))
+    said = read_payload_about(envelope.payload, {Derivation: shipped})
+    require(request.action is Action.RELEASE and said.request == request.digest, "copies.other")
+    require(said.approved == files_in(request.artifacts), "copies.other")
+    return key, shipped

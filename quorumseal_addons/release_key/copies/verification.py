@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``verify --signed-copies``."""
+
+import os
+from collections.abc import Sequence
+
+from quorumseal.artifacts.digests import find_files, hash_files
+from quorumseal.cli.files import read_bytes
+from quorumseal.consumer.bundles import COPIES_SUFFIX, SUFFIX, find_copies
+from quorumseal.consumer.explanations import explaining
+from quorumseal.consumer.knowledge import Knowledge
+from quorumseal.consumer.verification import Demands, Verified, folder_of, judge
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.files import match_files
+from quorumseal.kernel.verifier import check_not_revoked
+from quorumseal.refusal import require
+from quorumseal.terminal.screen import Progress
+from quorumseal.value import replace
+from quorumseal_addons.release_key.copies.statement import open_statement
+
+
+def judge_copies(
+    paths: Sequence[str], named: Sequence[str], known: Knowledge, demands: Demands, progress: Progress
+) -> Verified:
+    """Verify a release as ever, and then files by what its release key says was made of it."""
+    with explaining(organisation=known.trust.organisation):
+        bundle = demands.bundle or _find_bundle(paths[0])
+        statement = bundle.removesuffix(SUFFIX) + COPIES_SUFFIX
+        require(os.path.lexists(statement), "copies.missing")
+    verified = judge((), "", known, replace(demands, bundle=bundle), needs_files=False)
+    request = verified.request
+    with explaining(organisation=known.trust.organisation, document=statement, kind="a statement"):
+        key, shipped = open_statement(read_bytes(statement, MAX_DOCUMENT_BYTES), verified.release)
+        files = hash_files(find_files(paths, excluded=[*named, bundle, statement]), progress)
+        matched = match_files(replace(request, artifacts=shipped), files, renamed=demands.renamed)
+        if known.status is not None:
+            hashes = {each.digest.sha256 for each in (*request.artifacts, *matched)}
+            check_not_revoked(request, hashes, known.status, demands.at)
+    release = replace(verified.release, artifacts=matched)
+    return replace(verified, files=files, release=release, copied_by=key.fingerprint)
+
+
+def _find_bundle(path: str) -> str:
+    found = find_copies(path) or find_copies(folder_of(path))
+    require(bool(found), "copies.missing")
+    require(len(found) == 1, "usage.bundles")
+    return found[0].removesuffix(COPIES_SUFFIX) + SUFFIX
