@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A key source is the text by which settings and options name a private key.
 
-It is the path of a key file, or ``ssh-agent:`` and a fingerprint as ``ssh-add -l`` shows it.
+It is the path of a key file; ``ssh-agent:`` and a fingerprint as ``ssh-add -l`` shows it; or an address in a
+key service, ``#``, and the path of the public half.
 """
 
 import os
@@ -20,6 +21,7 @@ from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PrivateKey, Pub
 from quorumseal.terminal.foreign_text import as_word
 
 SSH_AGENT: Final = "ssh-agent:"
+SERVICES: Final = ("hv:", "awskms:", "gcpkms:", "azurekms:")
 _USUAL_FILES: Final = ("id_ed25519_sk", "id_ecdsa_sk", "id_ed25519", "id_ecdsa")
 _MAX_PASSPHRASE_TRIES: Final = 3
 
@@ -28,6 +30,9 @@ def resolve_source(text: str, folder: Path) -> str:
     """Return a source as it was typed in a folder, in a form that works from anywhere."""
     if text.startswith((SSH_AGENT, "SHA256:")):
         return SSH_AGENT + text.removeprefix(SSH_AGENT)
+    if text.startswith(SERVICES):
+        address, _, file = text.partition("#")
+        return f"{address}#{folder.absolute() / os.path.expanduser(file)}" if file else text
     return str(folder.absolute() / os.path.expanduser(text.removesuffix(".pub")))
 
 
@@ -35,6 +40,10 @@ def open_key(source: str, passphrase: Callable[[], bytes]) -> PrivateKey:
     """Open a key; ask only if that is needed.  The ssh-agent signs for a file of OpenSSH that it has."""
     if source.startswith(SSH_AGENT):
         return _require_in_agent(source.removeprefix(SSH_AGENT), "ssh-add")
+    if source.startswith(SERVICES):
+        from quorumseal.keys.key_service import ServiceKey
+
+        return ServiceKey(source)
     file = read_key_file(source)
     if not file.public.is_plain:
         return _require_in_agent(file.public.fingerprint, f"ssh-add {as_word(source)}")
@@ -69,6 +78,10 @@ def open_plain_key(path: Path) -> PrivateKey:
 
 def read_public_key(source: str) -> PublicKey:
     """Return its public half, without a passphrase or a touch."""
+    if source.startswith(SERVICES):
+        from quorumseal.keys.key_service import read_service_key
+
+        return read_service_key(source)
     return open_key(source, bytes).public if source.startswith(SSH_AGENT) else read_key_file(source).public
 
 

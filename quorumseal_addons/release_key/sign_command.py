@@ -61,7 +61,7 @@ def add_key_options(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--key",
         metavar="SOURCE",
-        help="a key file, or a token's fingerprint in the ssh-agent (default: in DIR)",
+        help="a file, a token's fingerprint, or ADDRESS#PEM in a key service (default: in DIR)",
     )
     parser.add_argument(
         "--passphrase-file", type=Path, metavar="FILE", help="it has the key file's passphrase"

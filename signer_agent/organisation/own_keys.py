@@ -49,7 +49,7 @@ class ChosenKey(Value, kw_only=False):
 
 def add_key_options(parser: ArgumentParser) -> None:
     which, locked = parser.add_mutually_exclusive_group(), parser.add_mutually_exclusive_group()
-    which.add_argument("--key", metavar="SOURCE", help="a key file, or a fingerprint that ssh-add -l shows")
+    which.add_argument("--key", metavar="SOURCE", help="a file, a fingerprint of ssh-add -l, or ADDRESS#PEM")
     which.add_argument("--new-key", action="store_true", help="make a new key in the home")
     locked.add_argument(
         "--passphrase-file", metavar="FILE", help="read the key's passphrase there, from now on"

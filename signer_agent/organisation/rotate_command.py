@@ -25,7 +25,7 @@ works until the root has listed the new one. For a stolen key: key block."""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("--key", metavar="SOURCE", help="a key file or fingerprint (default: make a key)")
+    parser.add_argument("--key", metavar="SOURCE", help="a file, fingerprint or ADDRESS#PEM (default: new)")
     parser.add_argument("--spare", action="store_true", help="keep the present key, too")
     parser.add_argument("--no-passphrase", action="store_true", help="keep a new key without a passphrase")
     add_yes_option(parser)

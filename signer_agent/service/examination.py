@@ -11,7 +11,7 @@ from quorumseal.governance.advice import RENEWAL_NOTICE
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Rejection
 from quorumseal.keys.key_files import read_secret
-from quorumseal.keys.sources import SSH_AGENT, open_key, read_public_key
+from quorumseal.keys.sources import SERVICES, SSH_AGENT, open_key, read_public_key
 from quorumseal.keys.ssh_agent import is_forwarded
 from quorumseal.refusal import Refusal
 from quorumseal.terminal.foreign_text import as_word
@@ -59,8 +59,8 @@ def _examine_key_sources(agent: Agent) -> Iterator[Diagnosis]:
         read_secret(str(settings.passphrase_file))
     for source in dict.fromkeys(filter(None, (agent.find_key_source(), settings.next_key))):
         public = read_public_key(source)
-        if not public.is_plain:
-            open_key(source, bytes)  # refuses one that the ssh-agent lacks
+        if not public.is_plain or source.startswith(SERVICES):
+            open_key(source, bytes)  # refuses one that the ssh-agent lacks, or for which no service signs
         if (source.startswith(SSH_AGENT) or not public.is_plain) and is_forwarded():
             says = "Your ssh-agent may be forwarded, so root on this machine could sign as you"
             yield warning(says, "Sign on the machine that has the key.")

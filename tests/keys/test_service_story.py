@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A machine and a release key in a real Vault, with real processes."""
+
+import re
+import subprocess
+
+import pytest
+
+from tests.release_key.test_story import wait_until
+from tests.stage.team import OPERATOR, Team
+from tests.stage.vault import TOKEN, Vault
+
+pytestmark = pytest.mark.slow
+
+
+def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(team: Team, vault: Vault) -> None:
+    team.environment |= vault.environment
+    team.found()
+    (team.machine("ci") / "ci-1.pem").write_text(vault.make_key("story-ci"))
+    invitation = team.run(OPERATOR, "coordinator invite ci --json").json["invitation"]
+    join = f"join {invitation} --key hv:story-ci/1#ci-1.pem --no-at-login --yes"
+    with vault.sealed():
+        assert "is sealed" in team.run("ci", join, ends=3).text
+    fingerprint = re.findall(r"SHA256:\S{43}", team.run("ci", join, ends=None).text)[0]
+    team.run("alice", f"policy edit --add ci=engineering --machine --key {fingerprint} --yes")
+    team.run("bob", "policy sign --yes")
+
+    (team.machine("ci") / "ci-2.pem").write_text(vault.rotate("story-ci"))
+    assert team.run("ci", "key rotate --key hv:story-ci/2#ci-1.pem --yes", ends=3).code == "key.taken"
+    assert team.run("ci", "key rotate --key hv:story-ci/1#ci-2.pem --yes", ends=3).code == "key.replaced"
+    team.run("ci", "key rotate --key hv:story-ci/2#ci-2.pem --yes")
+    team.run("alice", "policy sign --yes")
+    team.run("bob", "policy sign --yes")
+    vault.call("POST", "transit/keys/story-ci/config", min_encryption_version=2)
+    team.release("1.0", by="bob", approvers="ci carol")
+    assert team.state("1.0") == "published"
+
+    assert re.search(r"hv:story-ci/2#\S+ is at hand", team.run("ci", "doctor").text)
+    with vault.sealed():
+        examined = team.run("ci", "doctor", ends=None)
+    assert examined.exit
+    assert "hv:story-ci/2 is sealed" in examined.text
+    assert not any(TOKEN.encode() in each.read_bytes() for each in team.folder.rglob("*") if each.is_file())
+
+
+def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: Team, vault: Vault) -> None:
+    team.environment |= vault.environment
+    team.found(options="--publish-to web")
+    team.give("keeper", team.machine("consumer") / "trust.json")
+    (public := team.machine("keeper") / "release-1.pem").write_text(vault.make_key("story-release"))
+    create = "release-key create --product widget --trust trust.json --key hv:story-release/1#release-1.pem"
+    setup = team.run("keeper", f"{create} --json").json["release_key"]
+    with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as file:
+        file.write(f"\n{setup['settings']}")
+    present = team.run("alice", "policy show --toml").out
+    (team.machine("alice") / "policy.toml").write_text(f"{present}\n{setup['policy']}")
+    team.run("alice", "policy edit policy.toml --yes")
+    team.run("bob", "policy sign --yes")
+
+    published = team.machine(OPERATOR) / "web" / "widget@1.0.signatures"
+    with vault.sealed():
+        team.release("1.0")
+        wait_until(lambda: "is sealed" in team.run(OPERATOR, "doctor", ends=None).text)
+        assert not published.exists()
+    wait_until(published.exists)
+    check = ["openssl", "dgst", "-sha256", "-verify", str(public), "-signature", "SHA256SUMS.sig"]
+    subprocess.run([*check, "SHA256SUMS"], cwd=published, check=True)
+    assert TOKEN not in (team.machine(OPERATOR) / "coordinator.log").read_text()
