@@ -1,22 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 """``docs/examples/sign`` with the real signers and verifiers."""
 
-import shlex
-
 import pytest
 
 from tests.release_key.native.formats import FORMATS
+from tests.release_key.native.releases import Releases
 from tests.release_key.native.workshop import find_missing, open_workshop
 
 
 @pytest.mark.slow
-def test_each_stock_verifier_accepts_the_signed_file_and_refuses_the_unsigned() -> None:
+def test_stock_verifiers_accept_what_a_quorum_approved_and_no_signer_starts_for_anything_else() -> None:
+    """One test, since each worker of the gate would make a shared fixture anew."""
     if missing := find_missing(FORMATS):
         pytest.skip(f"native signatures, for want of {', '.join(missing)}")
-    with open_workshop(QUORUMSEAL_PRODUCT="widget", QUORUMSEAL_VERSION="1.0") as workshop:
+    with open_workshop() as workshop:
         workshop.prepare(FORMATS)
-        workshop.run("cp -r dist/. signed")
-        for file in [each for each in (workshop.folder / "signed").rglob("*") if each.is_file()]:
-            workshop.run(f"signing/sign {shlex.quote(str(file))}")
+        releases = Releases(workshop)
+        releases.sign()
         for each in FORMATS:
             workshop.check_verifier(each)
+        releases.check_refusals()
