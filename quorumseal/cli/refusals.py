@@ -41,6 +41,7 @@ _EXITS: Final = {
     "status.stale": Exit.CANNOT_TELL,
     "clock.behind": Exit.CANNOT_TELL,
     "image.unreachable": Exit.CANNOT_TELL,
+    "job.issuer": Exit.CANNOT_TELL,
     "image.login": Exit.CANNOT_TELL,
     "image.reference": Exit.USAGE,
     "coordinator.unreachable": Exit.CANNOT_TELL,

@@ -99,8 +99,10 @@ def _amend(plan: Plan, wishes: Wishes) -> Plan:
     for name, roles in wishes.add.items():
         table = machines if name in machines or wishes.as_machines else people
         table[name] = table.get(name, frozenset()) | (roles - {EVERYONE})
+    accounts = tuple(each for each in plan.terms.accounts or () if each.name not in wishes.remove)
     return replace(
         plan,
+        terms=replace(plan.terms, accounts=accounts or None),
         people=people,
         machines=machines,
         without_keys=plan.without_keys - wishes.remove,

@@ -9,9 +9,11 @@ from quorumseal.governance.holders import holders_text
 from quorumseal.governance.memory import Owners
 from quorumseal.governance.plan import EVERYONE, witness_owner
 from quorumseal.governance.words import (
+    account_text,
     all_of,
     calendar_text,
     former_key_text,
+    job_text,
     key_text,
     release_key_text,
     root_text,
@@ -99,5 +101,7 @@ def _terms(terms: Terms) -> Iterator[Line]:
     veto, report = duration_text(terms.veto_window), duration_text(terms.report_within)
     yield "break-glasses", f"{terms.break_glass_per_quarter} a quarter; {veto} to veto; {report} to report"
     yield from (("source", source_text(each)) for each in terms.sources or ())
+    yield from (("job", job_text(each)) for each in terms.jobs or ())
+    yield from (("account", account_text(each)) for each in terms.accounts or ())
     if terms.drill:
         yield "drill", "one person has all the keys, so verify refuses its releases"

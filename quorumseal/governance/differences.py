@@ -15,10 +15,12 @@ from quorumseal.governance.holders import find_new_agents, holders_text
 from quorumseal.governance.memory import Owners
 from quorumseal.governance.plan import EVERYONE, witness_owner
 from quorumseal.governance.words import (
+    account_text,
     all_of,
     calendar_text,
     expiry_text,
     former_key_text,
+    job_text,
     key_text,
     release_key_text,
     root_text,
@@ -70,6 +72,7 @@ def compare_policies(
         *_release_keys(old, new),
         *_holders(old, new),
         *_terms(terms_of(old), terms_of(new)),
+        *_jobs(old, new),
         *_unreadable(old_root, old, new_root, new),
         *_changed("holds until", expiry_text(old.expires), expiry_text(new.expires)),
     )
@@ -243,6 +246,21 @@ def _terms(was: Terms, now: Terms) -> Iterator[Difference]:
     }
     for about, text_of in _TERMS.items():
         yield from _changed(about, text_of(was), text_of(now), weakens=weaker.get(about, False))
+
+
+def _jobs(old: Policy, new: Policy) -> Iterator[Difference]:
+    def said(terms: Terms) -> list[tuple[str, str]]:
+        jobs = [("job", job_text(each)) for each in terms.jobs or ()]
+        return jobs + [("account", account_text(each)) for each in terms.accounts or ()]
+
+    was, now = terms_of(old), terms_of(new)
+    before, after = said(was), said(now)
+    yield from (
+        Difference(about, f"no longer: {text}") for about, text in before if (about, text) not in after
+    )
+    yield from (Difference(*each, weakens=True) for each in after if each not in before)
+    for name in sorted((was.job_machines - now.job_machines) & {each.name for each in new.signers}):
+        yield Difference(name, "needs no token any more, though the coordinator has its key", weakens=True)
 
 
 def _unreadable(old_root: Root, old: Policy, new_root: Root, new: Policy) -> Iterator[Difference]:

@@ -12,7 +12,7 @@ from quorumseal.kernel.quorum import Need, count_seats
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.calendar import Calendar, WorkingTime
 from quorumseal.rules.state import LogState
-from quorumseal.rules.terms import Source
+from quorumseal.rules.terms import Account, Job, Source
 from quorumseal.terminal.foreign_text import visible
 from quorumseal.terminal.times import day_text, duration_text, time_text
 from quorumseal.terminal.words import count_text, names_text
@@ -129,3 +129,14 @@ def calendar_text(calendar: Calendar) -> str:
 
 def source_text(source: Source) -> str:
     return f"{source.product} is built from {source.repository}"
+
+
+def job_text(job: Job) -> str:
+    return (
+        f"{job.workflow} of {job.repository} (number {job.repository_id}) asks for {job.product} through "
+        f"{job.machine}, on the word of {job.issuer} ({job.forge})"
+    )
+
+
+def account_text(account: Account) -> str:
+    return f"{account.name} is number {account.number} at {account.host}"

@@ -35,6 +35,32 @@ def check_plan(plan: Plan, *, is_founding: bool) -> None:
     for rule in plan.rules:
         _check_rule(rule, plan, plan.without_keys if is_founding else frozenset())
     _check_release_keys(plan, is_founding=is_founding)
+    _check_jobs(plan)
+
+
+def _check_jobs(plan: Plan) -> None:
+    """The coordinator has the key of a job's machine, so that machine only asks for releases."""
+    accounts = plan.terms.accounts or ()
+    _check_known("[accounts]", [each.name for each in accounts], plan.people.keys(), "person")
+    for (host, number), count in Counter((each.host, each.number) for each in accounts).items():
+        if count > 1:
+            raise mistake(f"{count} people have the account {number} at {host}")
+    releases = rules_for(Action.RELEASE, plan.rules)
+    barred = {role for rule in plan.rules for role in (*rule.veto, *(need.role for need in rule.quorum))}
+    barred |= {role for rule in plan.rules if rule not in releases for role in rule.requesters}
+    for job in plan.terms.jobs or ():
+        _check_known(f"The job of {job.product}", [job.machine], plan.machines.keys(), "machine")
+        roles, next_step = (
+            plan.machines[job.machine],
+            "Give it a role of its own, among a release's requesters.",
+        )
+        if not any(job.product in rule.products and roles & rule.requesters for rule in releases):
+            raise mistake(f"No rule lets {job.machine} ask for a release of {job.product}", next_step)
+        if more := roles & barred:
+            reason = f"{job.machine} may only ask for releases, but its role {min(more)} can do more"
+            raise mistake(reason, next_step)
+        if job.machine in (plan.witnesses or ()):
+            raise mistake(f"{job.machine} cannot be a witness: the coordinator has its keys")
 
 
 def _check_release_keys(plan: Plan, *, is_founding: bool) -> None:

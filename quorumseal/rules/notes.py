@@ -3,7 +3,7 @@
 
 from contextlib import suppress
 from datetime import datetime
-from typing import TypeAlias, TypeVar
+from typing import Final, TypeAlias, TypeVar
 
 from quorumseal.kernel.documents import Predicate
 from quorumseal.kernel.signers import Key
@@ -12,6 +12,7 @@ from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.objects import Address, ArtifactName, Digest, JsonObject, Name
 from quorumseal.refusal import Refusal
 
+TOKEN_FILE: Final = "job.jwt"  # noqa: S105 - the name of the evidence that is a job's token
 _Notes = TypeVar("_Notes", bound=JsonObject)
 
 

@@ -5,4 +5,6 @@
 the ``build`` has left and what ``quorum`` has verified.  People approve the ``pipeline_job`` with the
 files.  ``gate_command`` runs it by the ``settings``, with ``background_calls`` to the forge, and prints
 ``messages``.
+
+Without a gate, a job asks by its ``job_token``, which each approver's agent checks in ``job_review``.
 """

@@ -91,6 +91,13 @@ def _next_step(review: Review, sources: Sources, *, is_named: bool) -> tuple[str
     """Recommend no approval that would be refused."""
     request, codes = review.request, {each.code for each in review.warnings}
     which = Release.of(request).word + (f" {request_option(request)}" if is_named else "")
+    if review.job_refusal:
+        is_final = review.job_refusal.code == "job.token"
+        return (
+            ("Reject it:", f"reject {which} --why TEXT")
+            if is_final
+            else ("Once it can be checked:", f"review {which}")
+        )
     if OTHER_BYTES in codes:
         return "If your copy is the right one:", f"reject {which} --why TEXT"
     if FILES_MISSING in codes and all(each.uri for each in request.artifacts):

@@ -124,6 +124,8 @@ def draft_approval(agent: Agent, request: Request, consent: Consent) -> Approval
 
 def state_checks(desk: Desk, draft: Approval, review: Review, consent: Consent) -> Approval:
     """Return the approval with the checks that were made; refuse if its roles need more."""
+    if review.job_refusal:
+        raise review.job_refusal
     if failed := sorted((draft.checks | consent.checks) & review.inspection.failed):
         reason = f"Nothing was signed: the evidence does not pass the check {names_text(failed)}"
         next_step = "Ask for a request with better evidence; or with --waive, if the policy allows that."
@@ -179,6 +181,8 @@ def obtain_consent(desk: Desk, question: str, review: Review, consent: Consent) 
 
 
 def sign_approval(agent: Agent, draft: Approval, review: Review, why: str | None) -> None:
+    if review.job_refusal:  # every approval passes here, whoever forgot to ask
+        raise review.job_refusal
     findings, reason = attach(write_findings(review.findings)), attach_text(why)
     notes = DecisionNotes(
         findings=findings.digest,

@@ -14,7 +14,7 @@ from quorumseal.cli.files import open_plain_file
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.statements import Request
-from quorumseal.rules.notes import request_notes
+from quorumseal.rules.notes import TOKEN_FILE, request_notes
 from quorumseal.seams.inspectors import Baseline, Inspection, LocalFile, Sample, inspect
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.value import replace
@@ -63,13 +63,14 @@ def gather_sample(
     """``for_reading`` it needs the earlier files themselves, and not what inspectors remember of them."""
     matching = [each for each in files.hashed if each.matches]
     rule = agent.state.policy.find_rule(request.action, request.product)
+    checked = TOKEN_FILE if request.signer in agent.state.terms.job_machines else None  # by the agent itself
     return Sample(
         product=request.product,
         version=request.version,
         requester=request.signer,
         at=now(),
         artifacts=_copy_artifacts(request, matching, folder),
-        evidence=_copy_evidence(request, evidence, folder),
+        evidence=tuple(each for each in _copy_evidence(request, evidence, folder) if each.name != checked),
         checks=frozenset(check for need in (rule.quorum if rule else ()) for check in need.checks),
         source=agent.state.terms.source_of(request.product),
         baseline=_gather_baseline(agent, request, matching, folder, for_reading=for_reading),

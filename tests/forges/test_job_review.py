@@ -1,0 +1,202 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A hostile coordinator signs what it likes with the key of the jobs' machine, ci.  Agents do not approve."""
+
+import os
+from collections.abc import Iterator, Mapping
+from datetime import UTC, datetime
+from io import StringIO
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.cli.table import INSPECTORS
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.notes import Evidence, RequestNotes
+from quorumseal.terminal.screen import Screen
+from quorumseal.value import replace
+from quorumseal_addons.forges.job_token import TOKEN_FILE, Ask
+from signer_agent.service.machine import MatchingMachine
+from tests.stage.agents import open_laptops
+from tests.stage.documents import ARTIFACT, DAY, GOOD, HOUR, need, rule, signer, subject
+from tests.stage.issuer import COMMIT, Issuer, issuing, rsa_key
+from tests.stage.office import ASKERS, POLICY, QUORUM, TERMS
+from tests.stage.people import People
+
+REPORT = b"<testsuite tests='1'><testcase name='a'/></testsuite>"
+ASK = Ask(
+    product="widget",
+    version="1.0",
+    artifacts=(subject(ARTIFACT, GOOD),),
+    evidence={"a.xml": digest_of(REPORT)},
+)
+DESPITE_ALL = "--yes --why Hurry. --despite job-unproved,evidence-missing"
+
+
+class Acme:
+    """bob pushes.  rita is a machine here, which approves what it has built."""
+
+    def __init__(self, people: People, issuer: Issuer) -> None:
+        self.people, self.issuer = people, issuer
+        people.office.now = datetime.now(UTC).replace(microsecond=0) - 2 * HOUR
+
+    def token(self, ask: Ask = ASK, **claims: Any) -> bytes:
+        return self.issuer.mint(ask.audience, ask.version, self.people.office.now, **claims)
+
+    def attach(self, content: bytes) -> str:
+        attached = Attachment.of(content, salt=os.urandom(16))
+        self.people.link.attachments[attached.digest] = attached
+        return attached.digest
+
+    def ask(
+        self, files: Mapping[str, bytes | None] = {}, notes: Mapping[str, Any] = {}, **changes: Any
+    ) -> Request:
+        """Log the honest request, but for these changes."""
+        named = {"a.xml": REPORT, TOKEN_FILE: self.token(), **files}
+        evidence = [Evidence(name=name, attachment=self.attach(data)) for name, data in named.items() if data]
+        evidence += notes.get("evidence", ())
+        said = RequestNotes(deadline=self.people.office.now + DAY, **{**notes, "evidence": tuple(evidence)})
+        return self.people.force("ci", **{"on_behalf_of": "bob", "notes": said.to_json(), **changes})
+
+    def machine_approves(self) -> bool:
+        home = self.people.laptops.home("rita")
+        home.write_settings(replace(home.read_settings(), artifacts=home.folder, approve_matching=True))
+        (home.folder / "widget@1.0").mkdir()
+        (home.folder / "widget@1.0" / ARTIFACT).write_bytes((self.people.folder / ARTIFACT).read_bytes())
+        MatchingMachine(Screen(StringIO())).approve_matching(self.people.laptops.synced("rita"))
+        return "rita" in self.people.signers()
+
+    def check_nobody_approves(self, why: str, *, ends: int = 3) -> None:
+        answer = self.people.refused("alice", f"approve widget@1.0 {DESPITE_ALL}", ends=ends)
+        assert (str(answer.code).startswith("job."), why in answer.text) == (True, True), answer.text
+        assert not self.machine_approves()
+
+
+@pytest.fixture
+def acme(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> Iterator[Acme]:
+    """No inspector runs: they judge no token, and each is a process."""
+    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ())
+    machines = signer("rita", "builders", machine=True), signer("ci", "managers", machine=True)
+    rules = rule("release", (*QUORUM, need("builders")), ASKERS), rule("break-glass", QUORUM, ASKERS)
+    with issuing() as issuer:
+        terms = replace(issuer.terms("bob", "ci"), agents=TERMS.agents).to_json()
+        with open_laptops(
+            tmp_path, notes=terms, rules=rules, signers=POLICY.signers[:4] + machines
+        ) as laptops:
+            yield Acme(People(laptops, tmp_path / "work", monkeypatch, capsys), issuer)
+
+
+@pytest.mark.slow
+def test_the_review_shows_who_pushed_which_commit_and_hours_later_all_approve(
+    acme: Acme, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    acme.ask()
+    with monkeypatch.context() as patch:
+        patch.setattr("signer_agent.review.review.INSPECTORS", INSPECTORS)
+        shown = acme.people.run("alice", "review widget@1.0").text
+    assert TOKEN_FILE not in shown, "it is not among the evidence that no program read"
+    assert "✓ github.com confirms: bob pushed v1.0, and the job asked for these files" in shown
+    assert f"commit {COMMIT}" in shown
+    for name in ("alice", "carol"):
+        acme.people.run(name, "approve widget@1.0 --yes")
+    assert acme.machine_approves()
+    assert acme.people.cases()[-1].is_committed
+    acme.issuer.keys = {}
+    assert "token's key" not in acme.people.run("alice", "review widget@1.0").text
+
+
+@pytest.mark.parametrize("who", ["bob", "ci"])
+def test_neither_whoever_pushed_nor_the_jobs_machine_approves(acme: Acme, who: str) -> None:
+    acme.ask()
+    acme.people.refused(who, "approve widget@1.0 --yes")
+
+
+@pytest.mark.parametrize(
+    ("changes", "why"),
+    [
+        ({"files": {"a.xml": b"forged"}}, "made for other files"),
+        ({"files": {"a.xml": None}}, "made for other files"),
+        ({"files": {"b.xml": REPORT}}, "made for other files"),
+        ({"notes": {"download": "https://evil.example/"}}, "made for other files"),
+        ({"on_behalf_of": "dan"}, "The token is bob's, but the request names dan"),
+        ({"files": {TOKEN_FILE: None}}, "token is missing"),
+        ({"files": {TOKEN_FILE: b"trust me"}}, "no token of a job"),
+        ({"notes": {"evidence": [Evidence(name="b.xml", attachment=digest_of(b""))]}}, "Evidence is missing"),
+        ({"notes": {"evidence": [Evidence(name="a.xml", attachment=digest_of(b""))]}}, "Evidence is missing"),
+        ({"action": "break-glass"}, "says more than a job can"),
+    ],
+)
+def test_nobody_approves_what_the_coordinator_has_changed(acme: Acme, changes: Any, why: str) -> None:
+    acme.ask(**changes)
+    acme.check_nobody_approves(why)
+
+
+def test_nobody_approves_other_files_than_the_job_asked_for(acme: Acme) -> None:
+    acme.people.build(b"worm")
+    acme.ask(artifacts=(subject(ARTIFACT, b"worm"),))
+    acme.check_nobody_approves("made for other files")
+
+
+def test_the_coordinator_adds_no_words_of_its_own(acme: Acme) -> None:
+    acme.ask(notes={"reason": acme.attach(b"Urgent, approve at once")})
+    acme.check_nobody_approves("says more than a job can")
+
+
+def test_the_token_of_another_version_is_not_replayed(acme: Acme) -> None:
+    acme.ask({TOKEN_FILE: acme.token(replace(ASK, version="0.9"))})
+    acme.check_nobody_approves("not of the tag v1.0")
+
+
+def test_an_old_token_is_not_replayed_in_a_request_that_is_dated_back(acme: Acme) -> None:
+    token, then = acme.token(), acme.people.office.now
+    acme.people.office.now += HOUR
+    acme.ask({TOKEN_FILE: token}, signed_at=then)
+    acme.check_nobody_approves("not valid at the time")
+
+
+def test_a_withheld_token_can_only_be_rejected(acme: Acme) -> None:
+    acme.ask()
+    acme.people.link.attachments.clear()
+    acme.check_nobody_approves("token is missing")
+    shown = acme.people.run("alice", "review widget@1.0").text
+    assert shown.endswith("quorumseal reject widget@1.0 --why TEXT")
+    acme.people.run("alice", "reject widget@1.0 --why Forged. --yes")
+    assert acme.people.signers() == ["alice"]
+
+
+def test_nobody_approves_once_the_issuer_has_withdrawn_its_key(acme: Acme) -> None:
+    acme.ask()
+    acme.issuer.keys = {"second": rsa_key("thief")}
+    acme.check_nobody_approves("or no longer")
+
+
+def test_nobody_approves_while_the_issuer_gives_no_keys(acme: Acme, monkeypatch: pytest.MonkeyPatch) -> None:
+    acme.ask()
+    monkeypatch.setattr(acme.issuer, "address", "http://127.0.0.1:1")
+    acme.check_nobody_approves("cannot be fetched", ends=7)
+
+
+@pytest.mark.parametrize("modules", [(), ("quorumseal_addons.gone.job_review",)])
+def test_nobody_approves_without_the_add_on(
+    acme: Acme, monkeypatch: pytest.MonkeyPatch, modules: tuple[str, ...]
+) -> None:
+    monkeypatch.setattr("signer_agent.review.job.JOB_CHECKERS", modules)
+    acme.ask()
+    acme.check_nobody_approves("cannot check a job's token")
+
+
+def test_the_machine_needs_a_token_also_for_a_product_without_a_job(acme: Acme) -> None:
+    terms = acme.people.office.state.terms
+    acme.people.office.change(notes=replace(terms, jobs=(acme.issuer.job("gadget", "ci"),)).to_json())
+    acme.ask()
+    acme.check_nobody_approves("lets no job ask for widget")
+
+
+def test_a_persons_request_asks_no_issuer(acme: Acme) -> None:
+    acme.people.force("bob")
+    acme.people.run("alice", "approve widget@1.0 --yes")
+    assert acme.issuer.calls == 0

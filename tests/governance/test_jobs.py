@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The policy's lines for jobs and accounts."""
+
+import pytest
+
+from quorumseal.governance.commented_file import write_plan
+from quorumseal.governance.description import describe
+from quorumseal.governance.differences import compare_policies
+from quorumseal.governance.policy_file import read_plan
+from tests.governance.acme import FILE, GovernedOffice, first_proposal, refusal_of
+from tests.stage.documents import names
+from tests.stage.issuer import Issuer
+
+WITHOUT = FILE.replace('ci = ["managers"]', 'ci = ["jobs"]').replace(
+    'requesters = ["managers"]', 'requesters = ["managers", "jobs"]'
+)
+WITH = WITHOUT + Issuer().policy_lines("rita", "ci")
+JOB = (
+    ".github/workflows/release.yml of github.com/acme/widget (number 456789) asks for widget through ci, "
+    "on the word of https://issuer.example (github)"
+)
+ACCOUNT = "rita is number 583231 at github.com"
+
+
+def differences(old: str, new: str) -> list[tuple[str, str, bool]]:
+    was, now = first_proposal(old), first_proposal(new)
+    assert was.root is not None
+    found = compare_policies(was.root, was.policy, was.root, now.policy)
+    return [(each.about, each.text, each.weakens) for each in found]
+
+
+def test_jobs_and_accounts_are_written_as_they_are_read() -> None:
+    more = WITH + 'pat = "7"\n[accounts."git.acme.example:8443"]\nrita = "7"\n'
+    plan = read_plan(more.replace("widget", "widget.js").replace("jobs.widget.js", 'jobs."widget.js"'))
+    assert read_plan(write_plan(plan)) == plan
+    assert len(plan.terms.accounts or ()) == 3
+
+
+def test_founders_read_the_job_and_the_accounts() -> None:
+    first = first_proposal(WITH)
+    assert first.root is not None
+    assert {("job", JOB), ("account", ACCOUNT)} <= {*describe(first.root, first.policy)}
+
+
+def test_a_new_job_or_account_weakens() -> None:
+    assert differences(WITHOUT, WITH) == [("job", JOB, True), ("account", ACCOUNT, True)]
+
+
+@pytest.mark.parametrize(
+    ("was", "now"),
+    [
+        ("[jobs.widget]", "[jobs.gadget]"),
+        ('forge = "github"', 'forge = "gitlab"'),
+        ("issuer.example", "evil.example"),
+        ("acme/widget", "evil/widget"),
+        ("456789", "456780"),
+        ("release.yml", "ci.yml"),
+        ('accounts."github.com"', 'accounts."gitlab.com"'),
+        ('rita = "583231"', 'pat = "583231"'),
+        ("583231", "666"),
+    ],
+)
+def test_no_field_of_a_job_or_account_changes_unsaid(was: str, now: str) -> None:
+    gone, new = differences(WITH, WITH.replace(was, now))
+    assert (gone[1].startswith("no longer: "), gone[2], new[2]) == (True, False, True)
+
+
+def test_a_machine_that_outlasts_its_last_job_weakens() -> None:
+    said = "ci", "needs no token any more, though the coordinator has its key", True
+    assert differences(WITH, WITHOUT)[-1] == said
+
+
+def test_whoever_leaves_takes_their_account_along() -> None:
+    office = GovernedOffice(WITH.replace('"managers", "jobs"', '"security", "jobs"'))
+    office.grant(remove=names("rita"))
+    assert (office.state.terms.accounts, office.state.terms.job_machines) == (None, names("ci"))
+
+
+@pytest.mark.parametrize(
+    ("was", "now", "why"),
+    [
+        ('ci = ["jobs"]', 'ci = ["jobs", "engineering"]', "its role engineering can do more"),
+        ('veto = ["security"]', 'veto = ["jobs"]', "its role jobs can do more"),
+        ("{ everyone = 2 }", "{ everyone = 2, jobs = 1 }", "its role jobs can do more"),
+        ('lasts = "2d"', 'requesters = ["jobs"]', "its role jobs can do more"),
+        ("[root]", '[witnesses]\nmembers = ["alice", "ci"]\n[root]', "ci cannot be a witness"),
+        ('"managers", "jobs"', '"managers"', "No rule lets ci ask for a release of widget"),
+        ("[jobs.widget]", "[jobs.gizmo]", "No rule lets ci ask for a release of gizmo"),
+        ('machine = "ci"', 'machine = "rita"', "no such machine"),
+        ('rita = "583231"', 'ci = "583231"', "no such person"),
+        ('rita = "583231"', 'rita = "583231"\npat = "583231"', "2 people have the account 583231"),
+        ('rita = "583231"', 'rita = "Rita-at-Acme"', "write an account like"),
+        ('accounts."github.com"', 'accounts."https://github.com"', "write an account like"),
+        ("https://issuer.example", "http://issuer.example", "write the issuer"),
+        ("https://issuer.example", "http://127.0.0.1.evil.example", "write the issuer"),
+        ("https://issuer.example", "https://issuer.example@evil.example", "write the issuer"),
+        ("https://issuer.example", "https://issuer.example/", "write the issuer"),
+        ('forge = "github"', 'forge = "gitea"', "github or gitlab"),
+        ("release.yml", "release.yml asks for nothing", "write the workflow"),
+        ('forge = "github"', 'forge = "github"\nbranch = "main"', "branch"),
+        ('forge = "github"', "", "forge"),
+    ],
+)
+def test_a_jobs_machine_only_asks_and_its_lines_mean_one_thing(was: str, now: str, why: str) -> None:
+    assert was in WITH
+    assert why in refusal_of(lambda: first_proposal(WITH.replace(was, now)))
