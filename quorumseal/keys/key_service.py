@@ -27,12 +27,13 @@ _ADDRESS: Final = re.compile(r"hv:[\w.-]+/[1-9][0-9]*|(aws|gcp|azure)kms:[!-~]+"
 """To Vault, version 0 is the newest: a rotation there would change the key."""
 _PROBE: Final = b"Quorumseal asks whether this key answers."
 _LOOK: Final = "Try the service's own program here, as this user; then run this again."
+_LOG_IN: Final = "Log in again, with the right to sign with this key."
 _FAILURES: Final = (  # by the name of the library's error
     ("^Stalled", "has not answered in time", _LOOK),
     ("VaultDown", "is sealed, or down", "Have it unsealed, and run this again."),
     ("SSL", "has a certificate that is not trusted here", "Name its authority, as in VAULT_CACERT."),
     ("Connect|Unavailable|ServiceRequest", "cannot be reached", "Check its address, such as VAULT_ADDR."),
-    ("Forbidden|Denied|Auth|Credential", "does not let this machine sign", "Log in, with the right to sign."),
+    ("Forbidden|403|Denied|[Aa]uth|Credential|^ClientError", "does not let this machine sign", _LOG_IN),
     ("Invalid|NotFound|Disabled", "has no such key or version in use", "Check the name, and its version."),
     ("InternalServer", "has a fault, or has retired that version", _LOOK),  # Vault says the same for both
 )

@@ -30,7 +30,7 @@ def serve(address: str, pem: str) -> None:
         try:
             answer = f"signature {sign(address, PublicKey.from_pem(pem), bytes.fromhex(line))}"
         except Exception as error:  # each library has errors of its own
-            answer = f"error {type(error).__name__}"
+            answer = f"error {type(error).__name__} {getattr(error, 'status_code', None) or ''}"
         sys.stdout.write(answer + "\n")
         sys.stdout.flush()
 

@@ -16,6 +16,7 @@ from quorumseal.cli.refusals import ExplainedError
 from quorumseal.keys import key_service
 from quorumseal.keys.sources import open_key, read_public_key, resolve_source
 from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.seams.child_process import ask_child
 from tests.stage.keys import secret
 from tests.stage.team import free_address
 from tests.stage.vault import TOKEN, Vault
@@ -164,3 +165,14 @@ def test_no_word_of_a_service_is_shown(
 @pytest.mark.slow
 def test_a_missing_library_is_named() -> None:
     assert "Install securesystemslib[azurekms]" in refusal_of(source_of("azurekms://acme.example/keys/ci/1"))
+
+
+def test_a_child_that_reads_hostile_bytes_gets_no_login(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "spy.py").write_text("import os; print(os.environ)")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    for variable in "VAULT_TOKEN", "AWS_SECRET_ACCESS_KEY", "AZURE_CLIENT_SECRET":
+        monkeypatch.setenv(variable, TOKEN)
+    seen = ask_child("spy", b"", max_bytes=1 << 20, max_seconds=60).decode()
+    assert ("PYTHONPATH" in seen, TOKEN in seen) == (True, False)

@@ -3,6 +3,7 @@
 
 import re
 import subprocess
+import tarfile
 
 import pytest
 
@@ -65,4 +66,25 @@ def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: Team, vault: V
     wait_until(published.exists)
     check = ["openssl", "dgst", "-sha256", "-verify", str(public), "-signature", "SHA256SUMS.sig"]
     subprocess.run([*check, "SHA256SUMS"], cwd=published, check=True)
+
+    keeper = team.machine("keeper")
+    team.run("alice", f"fetch widget@1.0 --to {keeper}")
+    (keeper / "sign").write_text('#!/bin/sh\ntouch started\nprintf +signed >>"$1"\n')
+    (keeper / "sign").chmod(0o700)
+    with tarfile.open(keeper / "given.tar", "w") as given:
+        for name in "widget@1.0.quorumseal.json", "status.json", "widget-1.0.tar.gz":
+            given.add(keeper / name, name)
+
+    def sign_by(ends: int) -> str:
+        line = "release-key sign quorumseal-release-key --by sign --key hv:story-release/1#release-1.pem"
+        with (keeper / "given.tar").open() as given, (keeper / "signed.tar").open("w") as signed:
+            return team.finish(team.spawn("keeper", line, stdin=given, stdout=signed), ends=ends).text
+
+    with vault.sealed():
+        assert "is sealed" in sign_by(ends=3)
+    assert not (keeper / "started").exists()
+    sign_by(ends=0)
+    with tarfile.open(keeper / "signed.tar") as signed:
+        signed.extractall(team.machine("consumer") / "signed", filter="data")
+    team.run("consumer", "verify signed --signed-copies --trust trust.json")
     assert TOKEN not in (team.machine(OPERATOR) / "coordinator.log").read_text()

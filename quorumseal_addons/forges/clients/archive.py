@@ -12,6 +12,7 @@ from typing import Final
 
 from quorumseal.cli.http_client import HttpAddress, NoAnswerError
 from quorumseal.refusal import quoted
+from quorumseal.seams.child_process import keyless_environment
 from quorumseal.value import replace
 from quorumseal_addons.forges.clients.forge_api import CLIENT
 from quorumseal_addons.forges.held_job import MAX_ARCHIVE_BYTES, HeldError, RejectedError
@@ -57,6 +58,7 @@ def _run_unpacker(file: Path, folder: Path) -> list[str]:
     try:
         ran = subprocess.run(  # noqa: S603 - a module of our own
             [sys.executable, "-P", "-m", _UNPACKER, file, folder],  # -P: no module of the present folder
+            env=keyless_environment(),
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
