@@ -21,6 +21,7 @@ MEASUREMENTS = {  # its options, the programs that it needs, and words of its la
     "gate": ("", "", "processor seconds for each job"),
     "reading": ("--help", "", "answers.txt"),  # a whole run needs the registries
     "shares": ("", "", "2 of 3 holders sign"),
+    "signers": ("--only own_repositories", "", "5 passed, 0 FAILED, 0 NOT RUN"),  # the gate runs the others
     "tools": ("--only ^openssl", "openssl", "| refuses |"),
 }
 

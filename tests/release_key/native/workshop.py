@@ -65,6 +65,9 @@ class Workshop:
     def check_verifier(self, kind: Format) -> None:
         """It accepts what is in ``signed``, and refuses what is in ``dist`` for want of a signature."""
         self.run(kind.verify, "signed")
+        self.check_unsigned(kind)
+
+    def check_unsigned(self, kind: Format) -> None:
         refused = self.attempt(kind.verify, "dist")
         assert refused.exit != 0, f"{kind.name} passes unsigned: {refused.text}"
         assert re.search(kind.unsigned, refused.text), f"{kind.name}: {refused.text}"
