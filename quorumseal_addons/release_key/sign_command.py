@@ -85,6 +85,8 @@ def run(arguments: Namespace) -> int:
     except Refusal as refusal:
         reason = f"Nothing was signed: {_WORDS.get(refusal.code, 'the release does not verify')}"
         next_step = "If the release stands, compare the clocks, and audit the log."
+        if arguments.by is not None:
+            next_step = "If the release stands, fetch it again: send its bundle, status.json, and the files."
         raise ExplainedError(refusal.code, reason, next_step) from None
     return Exit.DONE
 
@@ -96,11 +98,13 @@ def _sign_by(script: Path, folder: Path, key: PrivateKey) -> None:
     request, shipped = sign_copies(
         sys.stdin.buffer, sys.stdout.buffer, folder, key, script, lambda: datetime.now(UTC)
     )
-    screen, approved = Screen(sys.stderr), {each.name: each for each in request.artifacts}
+    screen, approved = Screen(sys.stderr), set(request.artifacts)
     screen.say(Mark.FACT, f"{request.product} {request.version} has its quorum, and the script has run")
-    for each in shipped:
-        how = "unchanged" if approved.get(each.name) == each else "changed"
-        screen.item(how if each.name in approved else "made", as_name(each.name))
+    before = {each.name: "changed" for each in request.artifacts}
+    screen.facts(
+        ("unchanged" if each in approved else before.get(each.name, "made"), as_name(each.name))
+        for each in shipped
+    )
     screen.facts(("image", each.pinned) for each in images_in(request.artifacts))
 
 

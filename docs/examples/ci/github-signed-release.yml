@@ -1,0 +1,61 @@
+# As github-release.yml, but the last job has the approved files signed, and publishes those.
+# Copy this file to .github/workflows/release.yml. What it needs: docs/manuals/native-signatures.md.
+name: release
+on:
+  push:
+    tags: ["v*"]
+permissions: {}
+
+jobs:
+  build: # it runs your code, so it has no secret, no id-token and no environment
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - run: ci/build # leaves the unsigned release in dist/
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: dist
+          path: dist/
+          if-no-files-found: error
+          retention-days: 30 # as long as GitHub holds a job
+
+  publish: # it runs no code of the repository
+    needs: build
+    environment: release # GitHub holds the job until the gate has the quorum's approval
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    permissions:
+      contents: write # for the page of the release
+    steps:
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: dist
+          path: dist
+      - uses: acme/quorumseal-action@0123456789abcdef0123456789abcdef01234567 # your copy
+        id: approval
+        with:
+          product: widget
+          published: https://releases.acme.example
+      - name: Have the files signed
+        run: | # the action has left status.json beside the bundle
+          set -o pipefail
+          login=$(mktemp -d) && trap 'rm -r "$login"' EXIT
+          (umask 077 && printenv SSH_KEY >"$login/key" && printenv KNOWN_HOSTS >"$login/hosts")
+          mkdir signed
+          tar -c -C "${BUNDLE%/*}" "${BUNDLE##*/}" status.json -C "$PWD/dist" . |
+            ssh -T -i "$login/key" -o UserKnownHostsFile="$login/hosts" -o BatchMode=yes release@keys.acme.example |
+            tar -x -C signed
+        env:
+          BUNDLE: ${{ steps.approval.outputs.bundle }}
+          SSH_KEY: ${{ secrets.SIGNING_SSH_KEY }} # a thief gets only approved files signed
+          KNOWN_HOSTS: ${{ vars.SIGNING_KNOWN_HOSTS }}
+      - name: Publish on GitHub
+        run: find signed -type f -exec gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes {} +
+        env:
+          GH_REPO: ${{ github.repository }}
+          GH_TOKEN: ${{ github.token }}
