@@ -76,11 +76,6 @@ EXPLANATIONS: Final = (
      "If you renamed it yourself, add --renamed."),
     ("artifact.missing", "{names} of {release} must be there, too",
      "Download what is missing. To verify only some files, name each of them."),
-    ("copies.missing", "no statement about signed copies lies beside it and its bundle",
-     "Download PRODUCT@VERSION.signed-copies.json from {organisation}, or leave out --signed-copies."),
-    ("copies.signature", "{document} is not signed by a release key that counts for this product",
-     "The key may be newer than the bundle, or revoked. Name {organisation}'s status.json with --status."),
-    ("copies.other", "{document} is about another release than the bundle", _AGAIN),
 
     ("release.other", "{document} is named for another release, but is the bundle of {holds}",
      "If you renamed it yourself, add --renamed."),

@@ -3,6 +3,7 @@
 
 from collections.abc import Sequence
 
+from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.documents import (
     MAX_DOCUMENT_BYTES,
     Predicate,
@@ -20,7 +21,6 @@ from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 from quorumseal.proofs.strict_json.document import canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.objects import Digest
-from quorumseal.refusal import Refusal, require
 from quorumseal.rules.images import files_in
 
 
@@ -48,10 +48,16 @@ def open_statement(data: bytes, release: VerifiedRelease) -> tuple[PublicKey, tu
     check_spelling(envelope.to_json(), data)
     key = next((each for each in map(load_key, keys) if each and envelope.is_signed_by(each)), None)
     if key is None:
-        raise Refusal("copies.signature")
+        reason = f"no release key of {request.product} vouches for the copies"
+        next_step = (
+            "The key may be newer than the bundle, or revoked. Add --status with the newest status.json."
+        )
+        raise ExplainedError("copies.signature", reason, next_step)
     subjects = Fields(read_json(envelope.payload, max_bytes=MAX_DOCUMENT_BYTES)).objects("subject")
     shipped = tuple(map(Subject.read, subjects))
     said = read_payload_about(envelope.payload, {Derivation: shipped})
-    require(request.action is Action.RELEASE and said.request == request.digest, "copies.other")
-    require(said.approved == files_in(request.artifacts), "copies.other")
+    is_about_it = (said.request, said.approved) == (request.digest, files_in(request.artifacts))
+    if not is_about_it or request.action is not Action.RELEASE:
+        reason = "the copies are not of the release in the bundle, or that is a break-glass"
+        raise ExplainedError("copies.other", reason, "Download all of the release again.")
     return key, shipped

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from quorumseal.artifacts.digests import find_files, hash_files
 from quorumseal.cli.files import read_bytes
+from quorumseal.cli.refusals import ExplainedError
 from quorumseal.consumer.bundles import COPIES_SUFFIX, SUFFIX, find_copies
 from quorumseal.consumer.explanations import explaining
 from quorumseal.consumer.knowledge import Knowledge
@@ -24,9 +25,8 @@ def judge_copies(
 ) -> Verified:
     """Verify a release as ever, and then files by what its release key says was made of it."""
     with explaining(organisation=known.trust.organisation):
-        bundle = demands.bundle or _find_bundle(paths[0])
-        statement = bundle.removesuffix(SUFFIX) + COPIES_SUFFIX
-        require(os.path.lexists(statement), "copies.missing")
+        statement = _find_statement(paths[0], demands.bundle)
+    bundle = demands.bundle or statement.removesuffix(COPIES_SUFFIX) + SUFFIX
     verified = judge((), "", known, replace(demands, bundle=bundle), needs_files=False)
     request = verified.request
     with explaining(organisation=known.trust.organisation, document=statement, kind="a statement"):
@@ -40,8 +40,14 @@ def judge_copies(
     return replace(verified, files=files, release=release, copied_by=key.fingerprint)
 
 
-def _find_bundle(path: str) -> str:
-    found = find_copies(path) or find_copies(folder_of(path))
-    require(bool(found), "copies.missing")
-    require(len(found) == 1, "usage.bundles")
-    return found[0].removesuffix(COPIES_SUFFIX) + SUFFIX
+def _find_statement(path: str, bundle: str | None) -> str:
+    found = (
+        [bundle.removesuffix(SUFFIX) + COPIES_SUFFIX]
+        if bundle
+        else find_copies(path) or find_copies(folder_of(path))
+    )
+    require(len(found) <= 1, "usage.bundles")
+    if not any(map(os.path.lexists, found)):
+        next_step = f"Download PRODUCT@VERSION{COPIES_SUFFIX}, or leave out --signed-copies."
+        raise ExplainedError("copies.missing", "no statement about copies lies beside its bundle", next_step)
+    return found[0]
