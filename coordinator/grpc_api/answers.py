@@ -64,6 +64,7 @@ class Answers:
         self.pages = Pages(writer)
         self.by_call: Mapping[str, Answer] = {
             "Start": partial(self._submit, wire.StartResponse()),
+            "StartForJob": self._start_for_job,
             "Decide": partial(self._submit, wire.DecideResponse()),
             "Declare": partial(self._submit, wire.DeclareResponse()),
             "GetRecord": self._get_record,
@@ -91,6 +92,11 @@ class Answers:
         work = partial(take_statement, envelope, attachments, self._limits.attached_bytes_per_day)
         await turn.in_writer(self._writer, work)
         return done
+
+    async def _start_for_job(self, request: wire.StartForJobRequest, turn: Turn) -> Message:
+        assert turn.caller.start_for_job is not None  # noqa: S101 - no other caller is admitted
+        await turn.in_thread(partial(turn.caller.start_for_job, request))
+        return wire.StartForJobResponse()
 
     async def _get_record(self, request: wire.GetRecordRequest, turn: Turn) -> Message:
         at = self._writer.clock.now()

@@ -41,6 +41,7 @@ _STATUSES: Final = {
     **dict.fromkeys(PASSING_CODES | STOPPING_CODES, grpc.StatusCode.UNAVAILABLE),
     "caller": grpc.StatusCode.UNAUTHENTICATED,
     "caller.not_allowed": grpc.StatusCode.PERMISSION_DENIED,
+    "job.token": grpc.StatusCode.UNAUTHENTICATED,
     "key.blocked": grpc.StatusCode.PERMISSION_DENIED,
     "format": grpc.StatusCode.INVALID_ARGUMENT,
     "message": grpc.StatusCode.INVALID_ARGUMENT,
@@ -128,12 +129,17 @@ class Calls:
     async def _admit(self, method: str, context: _Context) -> Caller:
         self._require_serving()
         metadata = context.invocation_metadata() or ()
-        try:
-            caller = self._callers.identify(method, metadata)
-        except Refusal:
+        is_job, caller = method == "StartForJob", None
+        with suppress(Refusal):
+            caller = None if is_job else self._callers.identify(method, metadata)
+        if caller is None:  # a job is a stranger, too, until its token is checked
             await self._delay(partial(self._delay_stranger, context.peer()))
             self._require_serving()
-            caller = self._callers.identify(method, metadata)
+            caller = (
+                await self._callers.identify_job(metadata)
+                if is_job
+                else self._callers.identify(method, metadata)
+            )
         account = self._accounts[caller.account]
         if self.in_progress >= self._limits.calls or account.calls >= self._limits.calls_per_caller:
             await self._delay(partial(account.budget.wait_and_charge, _REFUSAL_COST))
@@ -166,7 +172,7 @@ async def _read_request(kind: type[Message], budget: CpuBudget, context: _Contex
     data = await context.read()
     require(data is not grpc.aio.EOF, "message.malformed")
     budget.charge(len(data) * _BYTE_COST)
-    is_attached = "attachments" in kind.DESCRIPTOR.fields_by_name
+    is_attached = "attachments" in kind.DESCRIPTOR.fields_by_name or kind is wire.StartForJobRequest
     require(is_attached or kind is wire.PutProposalRequest or len(data) <= MAX_PLAIN_BYTES, "limit.size")
     try:
         with budget.charging_thread():

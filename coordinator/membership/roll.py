@@ -2,8 +2,9 @@
 """Who may call, and which enrolments wait for a policy.  That follows from the papers and the policy."""
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from datetime import datetime
+from typing import Any
 
 from coordinator.membership.papers import Papers, Voucher
 from quorumseal.kernel.signers import Key, load_key
@@ -25,6 +26,8 @@ class Caller(Value):
     is_blocked: bool = False
     witness: str | None = None
     """The name under which this key cosigns."""
+    start_for_job: Callable[[Any], None] | None = None
+    """All that a pipeline's job may do."""
 
 
 class Roll:

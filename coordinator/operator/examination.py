@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Final
 
 from coordinator.membership.operations import read_pending
+from coordinator.operator.invitations import address_for_jobs
 from coordinator.process.server_certificate import ServerTls, read_tls
 from coordinator.server.addresses import find_free_port, host_of, port_of
 from coordinator.server.database import check_database
@@ -113,6 +114,8 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         return
     yield fine(f"The log of {settings.organisation} has {count_text(state.size, 'entry', 'entries')}")
     yield _judge_policy(state, at)
+    if state.terms.jobs:
+        yield fine(f"Jobs ask with --as-job {address_for_jobs(settings)}")
     for proposal in (each for each in pending.proposals if each.policy.log.key != state.policy.log.key):
         awaited = names_text(awaited_signers(proposal, state), "or")
         is_new_log = proposal.policy.log.origin != state.policy.log.origin

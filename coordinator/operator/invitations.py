@@ -57,6 +57,10 @@ def direct_members(settings: CoordinatorSettings, names: Iterable[str]) -> dict[
     }
 
 
+def address_for_jobs(settings: CoordinatorSettings) -> str:
+    return f"{settings.address}/{_fingerprint(settings).hex()}".removesuffix("/")
+
+
 def draw_invitations(screen: Screen, invitations: Iterable[Invitation]) -> None:
     for invitation in invitations:
         screen.command("", f"quorumseal join {as_word(str(invitation))}")

@@ -27,7 +27,7 @@ from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.history import History, Logged
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state import LogState
-from quorumseal.seams.calls import CallHandler
+from quorumseal.seams.calls import CallHandler, JobAdmission
 from quorumseal.wire.link import Published
 
 _ENTRIES_AT_ONCE: Final = 100
@@ -41,6 +41,7 @@ class CoordinatorHost:
         self._grown, self._seen = threading.Condition(), threading.local()
         self._shelf = publisher.shelf
         self.handlers: dict[str, CallHandler] = {}
+        self.job_admission: JobAdmission | None = None
         writer.watch(self._wake)
 
     @property
@@ -120,6 +121,9 @@ class CoordinatorHost:
 
     def answer_calls(self, add_on: str, handler: CallHandler) -> None:
         self.handlers[add_on] = handler
+
+    def admit_jobs(self, admit: JobAdmission) -> None:
+        self.job_admission = admit
 
     def expect(self, add_on: str) -> None:
         with self._grown:

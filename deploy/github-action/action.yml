@@ -22,6 +22,9 @@ inputs:
   allow-break-glass:
     description: Set it to true only where a release can be undone. It accepts a break-glass.
     default: "false"
+  wait:
+    description: How many minutes to wait for the approval, where no gate holds the job
+    default: "0"
 outputs:
   bundle:
     description: The verified bundle. Publish it beside the files.
@@ -51,4 +54,12 @@ runs:
         VERSION: ${{ inputs.version }}
         ARTIFACTS: ${{ inputs.artifacts }}
         ALLOW_BREAK_GLASS: ${{ inputs.allow-break-glass }}
-      run: '"$RUNNER_TEMP/quorumseal/bin/python" "$ACTION/verify.py"'
+        WAIT: ${{ inputs.wait }}
+      run: |
+        [[ $WAIT =~ ^[0-9]{1,5}$ ]] || { echo "::error title=Not approved::wait is a number of minutes"; exit 2; }
+        name=$PRODUCT@${VERSION#v}.quorumseal.json
+        for ((looks = 10#$WAIT * 4; looks > 0; looks--)); do # that it is there proves nothing yet
+          curl --fail --silent --location --max-time 30 --output /dev/null "${PUBLISHED%/}/${name//+/%2B}" && break
+          sleep 15
+        done
+        "$RUNNER_TEMP/quorumseal/bin/python" "$ACTION/verify.py"

@@ -27,6 +27,7 @@ _LATER: Final = ("Try again in a moment. If it stays so, tell its operator.",)
 _IMPOSTOR: Final = ("Nothing was sent. Ask its operator, by another way than this network.",)
 _UPGRADE: Final = ("Compare your version of Quorumseal with that of its operator.",)
 _INVITE: Final = ("Ask the operator for a new invitation.",)
+_JOB: Final = ("A member sees which job may ask, and for whom:", "policy show")
 _WITNESS: Final = ("A witness must run:", "agent run --once")
 
 # Code, reason, next step, and perhaps a command.  Of a code's rows, the first one counts whose facts are all
@@ -168,6 +169,14 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     # The log.
     ("log.empty", "The organisation is not founded yet", "All founders must join first."),
     ("coordinator.not_founded", "The organisation is not founded yet", "All founders must join first."),
+    ("job.closed", "It takes no requests of jobs", "Its operator sets job_key under [forges]."),
+    ("job.issuer", "It cannot fetch the keys of your forge", "Run the job again in a minute."),
+    ("job.token product", "The policy lets no job ask for this product", *_JOB),
+    ("job.token aud", "The token was made for other files", "Give --print-audience the same arguments."),
+    ("job.token exp", "The token has ended, or a clock is wrong", "Run the job again."),
+    ("job.token", "The token's {cause} is not what the policy allows for this release", *_JOB),
+    ("job.token", "The token proves no job that may ask for this release", *_JOB),
+    ("job.used", "This token has asked for {release} before; that request has ended", "Run the job again."),
     ("add_on.unknown", "The coordinator does not run this add-on", "Ask its operator."),
     ("add_on.holders", "Not all holders took part", "They must keep quorumseal agent run going."),
     ("shares.refused", "The key in shares is unsound: {detail}", *_REPORT),
@@ -211,7 +220,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      "Each witness must run:", "agent run --once"),
     ("coordinator.unreachable", "The coordinator at {address} cannot be reached", *_LATER),
     ("coordinator.unreachable", "The coordinator cannot be reached", *_LATER),
-    ("coordinator.other_certificate", "{address} shows another certificate than your invitation names",
+    ("coordinator.other_certificate", "{address} shows another certificate than you were told",
      *_IMPOSTOR),
     ("coordinator.answer", "The coordinator's answer cannot be read", *_UPGRADE),
     ("coordinator.refused", "The coordinator refused, and gave the code {said}", *_DOCTOR),

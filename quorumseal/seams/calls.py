@@ -1,11 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Calls from an add-on in an agent to its service in the coordinator.  Neither believes the other's bytes."""
 
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Future
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.rules.state import LogState
 from quorumseal.value import Value
 
 
@@ -21,3 +22,16 @@ class AddOnCall(Value):
 CallHandler: TypeAlias = Callable[[AddOnCall], "bytes | Future[bytes]"]
 """It runs at its caller's expense, and must not wait: for that it returns a future, which is cancelled when
 the caller stops waiting.  It may raise a ``Refusal`` of the family ``add_on``."""
+
+
+class AdmittedJob(Value):
+    """A pipeline's job whose token is good.  ``start`` takes its ``StartForJobRequest``, in a thread."""
+
+    person: str
+    key: PublicKey
+    """The coordinator's own for jobs."""
+    start: Callable[[Any], None]
+
+
+JobAdmission: TypeAlias = Callable[[str, LogState], Awaitable[AdmittedJob]]
+"""It gets a stranger's header, in the thread that serves all calls."""

@@ -10,7 +10,7 @@ from typing import Final, Protocol
 
 from quorumseal.rules.history import Logged
 from quorumseal.rules.proposals import Proposal
-from quorumseal.seams.calls import CallHandler
+from quorumseal.seams.calls import CallHandler, JobAdmission
 from quorumseal.seams.host import Host
 from quorumseal.wire.link import Published
 
@@ -49,6 +49,9 @@ class OutletHost(Host, Protocol):
 
     def answer_calls(self, add_on: str, handler: CallHandler) -> None:
         """Have this answer what agents send by ``AgentHost.call``."""
+
+    def admit_jobs(self, admit: JobAdmission) -> None:
+        """Have this decide who may call ``StartForJob``."""
 
     def expect(self, add_on: str) -> None:
         """Have ``fetch`` say so while an add-on has not delivered for a release."""

@@ -66,10 +66,11 @@ class Channels:
         address: str,
         certificate_pem: bytes | None,
         organisation: str,
-        key: PrivateKey,
+        key: PrivateKey | str,
         patience: float,
         allowance: Allowance,
     ) -> None:
+        """A job has no ``key``: in its place stands its whole header."""
         self._address, self._organisation, self._key, self._patience = address, organisation, key, patience
         self._channels = [_open_channel(each, certificate_pem) for each in read_addresses(address)]
         self.allowance, self._current = allowance, 0
@@ -118,7 +119,7 @@ class Channels:
     def _attempt(self, channel: grpc.Channel, method: str, request: bytes, seconds: float) -> bytes:
         if (seconds := min(seconds, self.allowance.seconds_left)) <= 0:
             raise self.unreachable("slow")
-        metadata = ((CALL_HEADER, str(self._fresh_token())),)
+        metadata = ((CALL_HEADER, self._fresh_header()),)
         try:
             call: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(f"/{SERVICE}/{method}")
             return call(request, seconds, metadata)
@@ -127,11 +128,13 @@ class Channels:
         except ValueError:  # another thread has closed the channel
             raise _NoAnswerError("broken") from None
 
-    def _fresh_token(self) -> CallToken:
+    def _fresh_header(self) -> str:
+        if isinstance(self._key, str):
+            return self._key
         at, token = datetime.now(UTC), self._token
         if token is None or not timedelta(0) <= at - token.signed_at < TOKEN_RENEWED_AFTER:
             self._token = token = CallToken.make(self._organisation, self._key, at=at)
-        return token
+        return str(token)
 
 
 def _read_error(error: grpc.RpcError) -> Exception:

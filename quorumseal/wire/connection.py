@@ -190,15 +190,22 @@ def fetch_needs_signing_key(invitation: Invitation, certificate_pem: bytes | Non
         return connection.needs_signing_key()
 
 
-def fetch_certificate(invitation: Invitation) -> bytes | None:
-    """Return the certificate that the invitation names, or None if a public authority vouches."""
-    if not invitation.fingerprint:
+def start_for_job(address: str, fingerprint: bytes, header: str, ask: wire.StartForJobRequest) -> None:
+    certificate = fetch_certificate(address, fingerprint)
+    channels = Channels(address, certificate, "", header, PATIENCE_SECONDS, Allowance())
+    with closing(Connection(channels)) as connection:
+        connection._call(ask, wire.StartForJobResponse, TRANSFER_SECONDS)  # noqa: SLF001 - no Link has this
+
+
+def fetch_certificate(listed: str, fingerprint: bytes) -> bytes | None:
+    """Return the certificate that a fingerprint names; without one, a public authority vouches."""
+    if not fingerprint:
         return None
-    refusal = Refusal("coordinator.unreachable", address=invitation.address, cause="closed")
-    addresses = read_addresses(invitation.address)
+    refusal = Refusal("coordinator.unreachable", address=listed, cause="closed")
+    addresses = read_addresses(listed)
     for address in addresses:
         shown = _find_certificate(address, min(CALL_SECONDS, COMMAND_SECONDS / len(addresses)))
-        if shown is not None and certificate_fingerprint(shown) == invitation.fingerprint:
+        if shown is not None and certificate_fingerprint(shown) == fingerprint:
             return shown
         if shown is not None:
             refusal = Refusal("coordinator.other_certificate", address=address)

@@ -40,7 +40,7 @@ _WORD: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/@+~-]{0,127}")
 """A name, version or digest.  It has no space, so a coordinator puts no sentence or command on a screen."""
 _FAMILIES: Final = re.compile(
     r"add_on|attachment|block|break_glass|caller|ceremony|cosignature|decision|enrolment|extension|hold"
-    r"|invitation|limit|message|proposal|reminder|report|request|statement"
+    r"|invitation|job|limit|message|proposal|reminder|report|request|statement"
 )
 _CODES: Final = frozenset(
     {

@@ -7,4 +7,5 @@ files.  ``gate_command`` runs it by the ``settings``, with ``background_calls`` 
 ``messages``.
 
 Without a gate, a job asks by its ``job_token``, which each approver's agent checks in ``job_review``.
+``as_job`` sends it to the coordinator's ``door``.
 """

@@ -65,7 +65,7 @@ class Push(Value):
 
 def find_job(terms: Terms, product: str) -> Job:
     if (job := terms.job_of(product)) is None:
-        raise _refusal(f"The policy lets no job ask for {product}")
+        raise _refusal("product", f"The policy lets no job ask for {product}")
     return job
 
 
@@ -73,7 +73,7 @@ def check_token(token: bytes, keys: IssuerKeys, terms: Terms, ask: Ask, *, at: d
     """``keys`` are those of the issuer that the terms name, and ``at`` is when the request opens."""
     push = open_token(token, keys, terms, ask.product, ask.version, at=at)
     if push.audience != ask.audience:
-        raise _refusal("The token was made for other files, evidence or addresses")
+        raise _refusal("aud", "The token was made for other files, evidence or addresses")
     return push
 
 
@@ -96,20 +96,21 @@ def open_token(
         claims = _open_claims(token, keys)
         for name, value, otherwise in wanted:
             if claims.value(name) != value:
-                raise _refusal(f"The token {otherwise}")
+                raise _refusal(name, f"The token {otherwise}")
         start = max(claims.integer("iat"), claims.integer("nbf") if "nbf" in claims else 0)
         skew = MAX_CLOCK_SKEW.total_seconds()
         if not start - skew <= at.timestamp() < claims.integer("exp") + skew:
-            raise _refusal("The token was not valid at the time of the request", "Run the job again.")
+            raise _refusal("exp", "The token was not valid at the time of the request", "Run the job again.")
         number, commit, audience = claims.text(account), claims.text("sha"), claims.text("aud")
     except (FormatError, ValueError):
-        raise _refusal(f"This is no token of a job at {job.host}") from None
+        raise _refusal("form", f"This is no token of a job at {job.host}") from None
     if not re.fullmatch(r"[0-9]{1,20} [0-9a-f]{40,64}", f"{number} {commit}"):
-        raise _refusal("The token names no account, or no commit")
+        raise _refusal("form", "The token names no account, or no commit")
     for each in terms.accounts or ():
         if (each.host, each.number) == (job.host, number):
             return Push(person=each.name, commit=commit, audience=audience)
-    raise _refusal(f"The token is of the account {number} at {job.host}, which is nobody's in the policy")
+    reason = f"The token is of the account {number} at {job.host}, which is nobody's in the policy"
+    raise _refusal(account, reason)
 
 
 def fetch_keys(issuer: str) -> IssuerKeys:
@@ -146,11 +147,11 @@ def _open_claims(token: bytes, keys: IssuerKeys) -> Fields:
     if "crit" in header:
         raise FormatError("expected no extension")
     if (key := keys.get(header.text("kid"))) is None:
-        raise _refusal("The issuer does not list the token's key, or no longer", "Run the job again.")
+        raise _refusal("kid", "The issuer does not list the token's key, or no longer", "Run the job again.")
     try:
         key.verify(_decode(parts[3]), token[: parts.end(2)], PKCS1v15(), SHA256())
     except InvalidSignature:
-        raise _refusal("The issuer did not sign the token") from None
+        raise _refusal("signature", "The issuer did not sign the token") from None
     return Fields(read_json(_decode(parts[2])))
 
 
@@ -158,5 +159,8 @@ def _decode(text: bytes) -> bytes:
     return urlsafe_b64decode(text + b"=" * (-len(text) % 4))
 
 
-def _refusal(reason: str, next_step: str = "See what the policy allows: quorumseal policy show") -> Exception:
-    return ExplainedError("job.token", reason, next_step)
+def _refusal(
+    cause: str, reason: str, next_step: str = "See what the policy allows: quorumseal policy show"
+) -> Exception:
+    """Of a coordinator's refusal, only the ``cause`` reaches the job."""
+    return ExplainedError("job.token", reason, next_step, facts={"cause": cause})

@@ -5,6 +5,7 @@ from collections.abc import Mapping
 from datetime import datetime, timedelta
 from typing import Final
 
+from quorumseal.cli.deadlines import end_of, plan_times
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.policy import Action
@@ -17,7 +18,6 @@ from quorumseal.rules.state import revocations_of
 from quorumseal.value import Value, field, replace
 from signer_agent.agent import Agent
 from signer_agent.releases.release_argument import Release
-from signer_agent.requests.deadlines import end_of, plan_times
 from signer_agent.signing.statements import attach, with_digest
 from signer_agent.signing.texts import attach_text
 

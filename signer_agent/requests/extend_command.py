@@ -4,6 +4,7 @@
 from argparse import ArgumentParser, Namespace
 from typing import Final
 
+from quorumseal.cli.deadlines import add_deadline_option, end_of
 from quorumseal.cli.dialogue import add_yes_option, confirm
 from quorumseal.record.marks import Mark
 from quorumseal.rules.notes import Extension
@@ -11,7 +12,6 @@ from quorumseal.terminal.times import time_text
 from signer_agent.agent import add_agent_options
 from signer_agent.releases.desk import open_desk
 from signer_agent.releases.release_argument import add_release_argument, add_request_option, subject_words
-from signer_agent.requests.deadlines import add_deadline_option, end_of
 from signer_agent.signing.statements import check_draft, now, sign_and_send
 
 ABOUT: Final = """\

@@ -4,13 +4,13 @@
 from argparse import ArgumentParser
 from typing import Final
 
+from quorumseal.cli.deadlines import add_deadline_option
 from quorumseal.cli.dialogue import confirm
 from quorumseal.kernel.statements import Request
 from quorumseal.value import replace
 from signer_agent.agent import Agent, add_agent_options
 from signer_agent.releases.desk import Desk
 from signer_agent.releases.release_argument import subject_words
-from signer_agent.requests.deadlines import add_deadline_option
 from signer_agent.requests.drafts import Draft, Wish, draft_request, find_same_request
 from signer_agent.requests.request_screen import draw_request
 from signer_agent.review.approval import (

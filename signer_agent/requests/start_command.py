@@ -5,12 +5,14 @@ import re
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections import Counter
 from collections.abc import Sequence
+from importlib import import_module
 from typing import Final
 
 from quorumseal.artifacts.digests import hash_files
 from quorumseal.artifacts.finder import HashedFile
 from quorumseal.cli.options import read_name
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.cli.table import JOB_ASKERS
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
 from quorumseal.rules.cases import Case, cases_of
@@ -25,7 +27,7 @@ from signer_agent.requests.drafts import Wish
 from signer_agent.requests.request import add_request_options, ask_for
 from signer_agent.review.approval import Consent
 from signer_agent.review.evidence import gather_evidence, name_files
-from signer_agent.review.files import Files, Sources, gather_files
+from signer_agent.review.files import Files, Sources, check_approvable, gather_files
 from signer_agent.review.review import private_folder
 
 ABOUT: Final = """\
@@ -36,6 +38,7 @@ same yes signs your approval.
   quorumseal start widget@1.0 --image registry.acme.example/widget:1.0
   quorumseal start widget@1.0    the same files again: ratifies a break-glass
   quorumseal start --again       all that a revoked key made void"""
+_NOT_FOR_JOBS: Final = ("again", "person", "lift", "waive", "why", "check", "deadline", "supersede", "out")
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -45,6 +48,8 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("--lift", action="store_true", help="free it from the revocations and holds that apply")
     add("--for", dest="person", type=read_name, metavar="NAME", help="as a machine: the person you ask for")
     add("--again", action="store_true", help="ask again for all that a revoked key made void")
+    add("--as-job", metavar="ADDRESS", help="in a pipeline: ask that coordinator by the forge's token")
+    add("--print-audience", action="store_true", help="only print what that token must be made for")
     add_request_options(parser, why="what approvers should know", needs_why=False)
 
 
@@ -63,6 +68,8 @@ def add_release_options(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
+    if arguments.as_job is not None or arguments.print_audience:
+        return _ask_as_job(arguments)
     if not arguments.again:
         return request_release(arguments, Action.RELEASE, lift=arguments.lift, person=arguments.person)
     single = arguments.release, arguments.evidence, arguments.download, arguments.waive, arguments.lift
@@ -84,15 +91,7 @@ def request_release(
     with open_desk(arguments) as desk, private_folder() as folder:
         download = arguments.download
         if arguments.files or arguments.image:
-            files = _hash_own_files(arguments.files) if arguments.files else Files()
-            if arguments.image:
-                from signer_agent.review.images import name_images
-
-                files = replace(files, images=name_images(arguments.image))
-            # Images first: cosign shows the first digest of an approval.
-            in_images = (artifact for each in files.images for artifact in each.requested.subjects)
-            artifacts = (*in_images, *(each.artifact for each in files.hashed))
-            _check_apart(artifacts)
+            files, artifacts = _name_artifacts(arguments)
         else:
             before = _find_asked_before(desk, release)
             artifacts, download = before.request.artifacts, download or request_notes(before.request).download
@@ -111,6 +110,32 @@ def request_release(
             on_behalf_of=person,
         )
         return ask_for(desk, wish, files, Consent.of(arguments), folder, only_ask=arguments.only_ask)
+
+
+def _ask_as_job(arguments: Namespace) -> int:
+    if not JOB_ASKERS:
+        raise ExplainedError("usage.install", "No add-on for jobs is installed", "Install all of Quorumseal.")
+    has_more = any(getattr(arguments, each) for each in _NOT_FOR_JOBS)
+    if has_more or not (arguments.release and (arguments.files or arguments.image)):
+        reason = "A job names a release, its files or images, --evidence and --download, and nothing else"
+        raise ExplainedError("usage.arguments", reason, "For anything else, a person asks.")
+    files, artifacts = _name_artifacts(arguments)
+    check_approvable(files, None)
+    import_module(JOB_ASKERS[0]).ask_as_job(arguments, artifacts, gather_evidence(arguments.evidence))
+    return Exit.DONE
+
+
+def _name_artifacts(arguments: Namespace) -> tuple[Files, tuple[Subject, ...]]:
+    files = _hash_own_files(arguments.files) if arguments.files else Files()
+    if arguments.image:
+        from signer_agent.review.images import name_images
+
+        files = replace(files, images=name_images(arguments.image))
+    # Images first: cosign shows the first digest of an approval.
+    in_images = (artifact for each in files.images for artifact in each.requested.subjects)
+    artifacts = (*in_images, *(each.artifact for each in files.hashed))
+    _check_apart(artifacts)
+    return files, artifacts
 
 
 def _check_apart(artifacts: Sequence[Subject]) -> None:

@@ -133,6 +133,41 @@ def test_what_no_quorum_approved_ends_the_job_with_the_reason(site: Site, machin
         assert machine.read("outputs") + machine.read("summary") == ""
 
 
+def publish_while_it_sleeps(site: Site, folder: Path) -> None:
+    """The approval comes during the job's fourth pause, which takes no time."""
+    site.put(release())
+    bundle = site.published / "widget@1.0.quorumseal.json"
+    late = bundle.rename(site.folder / "late")
+    (folder / "programs").mkdir()
+    script = f'echo >>"$HOME/pauses"; [ "$(wc -l <"$HOME/pauses")" != 4 ] || mv {late} {bundle}'
+    (folder / "programs" / "sleep").write_text(f"#!/bin/sh\n{script}\n")
+    (folder / "programs" / "sleep").chmod(0o755)
+
+
+@pytest.mark.parametrize(
+    ("wait", "artifact", "code", "pauses"),
+    [
+        ("9", ARTIFACT, 0, 4),
+        ("9", b"replaced", REFUSED, 4),
+        ("0", ARTIFACT, 1, 0),
+        ("a[$(sleep)]", ARTIFACT, 2, 0),
+    ],
+)
+def test_the_action_waits_for_a_bundle_and_then_verifies_it(
+    site: Site, machine: Machine, wait: str, artifact: bytes, code: int, pauses: int
+) -> None:
+    publish_while_it_sleeps(site, machine.folder)
+    (machine.folder / "dist" / "widget.tar.gz").write_bytes(artifact)
+    ran = machine.run_action(VERIFY, product="widget", published=f"{site.address}/published", wait=wait)
+    assert (ran.returncode, len(machine.read("pauses"))) == (code, pauses), ran.stdout + ran.stderr
+
+
+def test_the_action_gives_up_after_its_minutes(site: Site, machine: Machine) -> None:
+    publish_while_it_sleeps(site, machine.folder)
+    named = {"product": "widget", "published": f"{site.address}/published", "version": "v1.1"}
+    assert (machine.run_action(VERIFY, wait="2", **named).returncode, len(machine.read("pauses"))) == (1, 8)
+
+
 def test_the_action_believes_no_trust_file_but_its_own(site: Site, machine: Machine) -> None:
     forged = release()
     site.put(forged)
@@ -183,14 +218,15 @@ def test_the_example_for_github_publishes_after_the_approval_and_never_without_i
 
 
 @pytest.mark.skipif(not shutil.which("actionlint"), reason="the example workflow, for want of actionlint")
-def test_actionlint_finds_no_mistake_in_the_example_nor_in_what_it_gives_the_action(tmp_path: Path) -> None:
+@pytest.mark.parametrize("example", ["github-release.yml", "github-as-job.yml"])
+def test_actionlint_finds_no_mistake_in_the_example_nor_in_what_it_gives_the_action(
+    tmp_path: Path, example: str
+) -> None:
     workflows = tmp_path / ".github" / "workflows"
     workflows.mkdir(parents=True)
     (tmp_path / ".git").mkdir()
     shutil.copytree(ACTION, tmp_path / "action")
-    text = re.sub(
-        "acme/quorumseal-action@[0-9a-f]{40}", "./action", (EXAMPLES / "github-release.yml").read_text()
-    )
+    text = re.sub("acme/quorumseal-action@[0-9a-f]{40}", "./action", (EXAMPLES / example).read_text())
     for written, code in ((text, 0), (text.replace("product: widget", "produkt: widget"), 1)):
         (workflows / "release.yml").write_text(written)
         words = ["actionlint", "-no-color", "-shellcheck=", "-pyflakes="]
@@ -240,9 +276,11 @@ def commit(repository: Path, files: dict[str, bytes]) -> str:
     return ran.stdout.strip()
 
 
-def run_gitlabs_job(site: Site, folder: Path, sha: str) -> tuple[int, list[str]]:
+def run_gitlabs_job(
+    site: Site, folder: Path, sha: str, name: str = "gitlab-release.yml"
+) -> tuple[int, list[str]]:
     """Run the example's job in ``folder/widget``; return its exit code and what it uploaded."""
-    example = read_yaml(EXAMPLES / "gitlab-release.yml")
+    example = read_yaml(EXAMPLES / name)
     inputs = example["include"][0]["inputs"] | {"published": f"{site.address}/published", "version": "v1.0"}
     job = read_component(sha=sha, **inputs)
     fetch, installs, verify = job["before_script"]
@@ -268,6 +306,15 @@ def test_gitlabs_component_lets_a_job_publish_only_what_a_quorum_approved(site: 
         site.put(case)
         (tmp_path / "widget" / "dist" / "widget.tar.gz").write_bytes(artifact)
         assert run_gitlabs_job(site, tmp_path, sha) == expected
+
+
+def test_gitlabs_component_waits_where_no_gate_holds_the_job(site: Site, tmp_path: Path) -> None:
+    sha = commit(tmp_path / "acme" / "quorumseal.git", {"trust.json": release().trust, "quorumseal.txt": b""})
+    commit(tmp_path / "widget", {"dist/widget.tar.gz": ARTIFACT})
+    publish_while_it_sleeps(site, tmp_path / "widget")
+    uploaded = ["widget.1.0.quorumseal.json", "widget.tar.gz"]
+    assert run_gitlabs_job(site, tmp_path, sha, "gitlab-as-job.yml") == (0, uploaded)
+    assert (tmp_path / "widget" / "pauses").read_text() == "\n" * 4
 
 
 def test_gitlabs_component_takes_nothing_from_the_released_commit(site: Site, tmp_path: Path) -> None:

@@ -30,7 +30,7 @@ from quorumseal.rules.blocks import keys_of
 from quorumseal.rules.notes import Block, RequestNotes
 from quorumseal.rules.proposals import Enrolment, Proposal
 from quorumseal.rules.state import LogState
-from quorumseal.seams.calls import CallHandler
+from quorumseal.seams.calls import CallHandler, JobAdmission
 from quorumseal.value import replace
 from quorumseal.wire.call_tokens import CALL_HEADER, CallToken
 from quorumseal.wire.connection import connect
@@ -68,6 +68,7 @@ class Served(ExitStack):
         if founded:
             self.writer.clock.record_agreement()
             self.writer.run(lambda batch: batch.step.adopt(founding(at=now()))).result()
+        self.job_admission: JobAdmission | None = None
         self.handlers: dict[str, CallHandler] = {}
         self.api = ApiServer(
             self.writer,
@@ -75,6 +76,7 @@ class Served(ExitStack):
             listen="127.0.0.1:0",
             tls=lambda: (TLS.certificate, TLS.key),
             find_handler=self.handlers.get,
+            find_admission=lambda: self.job_admission,
             limits=Limits(**{"stranger_seconds": 0, **changes}),
         )
         self.address = f"127.0.0.1:{self.api.start()}"

@@ -17,7 +17,7 @@ from quorumseal.wire import connection
 from quorumseal.wire.allowance import Allowance
 from quorumseal.wire.channels import MAX_ANSWER_BYTES
 from quorumseal.wire.connection import connect, fetch_certificate
-from quorumseal.wire.invitations import Invitation, certificate_fingerprint
+from quorumseal.wire.invitations import certificate_fingerprint
 from quorumseal.wire.link import Link
 from quorumseal.wire.refusals import REFUSAL_TRAILER, write_refusal
 from quorumseal.wire.v1 import coordinator_pb2 as wire
@@ -172,13 +172,7 @@ def test_closing_ends_a_call_that_waits_and_all_after_it(liar: Liar) -> None:
 
 
 def test_only_the_certificate_that_the_invitation_names_is_taken(liar: Liar) -> None:
-    def fetch(address: str, fingerprint: bytes) -> bytes | None:
-        return fetch_certificate(
-            Invitation(
-                name="dan", organisation="acme", address=address, code=bytes(16), fingerprint=fingerprint
-            )
-        )
-
+    fetch = fetch_certificate
     assert fetch(f"{NOBODY},{liar.address}", certificate_fingerprint(TLS.certificate)) == TLS.certificate
     assert refusal_of(fetch, f"{liar.address},{NOBODY}", bytes(16)).code == "coordinator.other_certificate"
     assert refusal_of(fetch, NOBODY, bytes(16)).code == "coordinator.unreachable"

@@ -27,6 +27,10 @@ spec:
       description: Set it to true only where a release can be undone. It accepts a break-glass.
       options: ["false", "true"]
       default: "false"
+    wait:
+      description: How many minutes to wait for the approval, where no gate holds the job
+      regex: ^(0|[1-9][0-9]{0,4})$
+      default: "0"
 ---
 .quorumseal:
   image: python:3.13-bookworm@sha256:073ffebb96ae4d0ed73ccad59f08c47bd84af8a79f5258130f8458ac50ad9ff4
@@ -53,6 +57,10 @@ spec:
       export PATH=$release/program/bin:$PATH
     - |
       export QUORUMSEAL_BUNDLE=$release/$PRODUCT@${VERSION#v}.quorumseal.json
+      for _ in $(seq $((4 * $[[ inputs.wait ]]))); do # that it is there proves nothing yet
+        curl --fail --silent --max-time 30 --output /dev/null "$PUBLISHED/${QUORUMSEAL_BUNDLE##*/}" && break
+        sleep 15
+      done
       for file in "$QUORUMSEAL_BUNDLE" "$release/status.json"; do
         curl --fail --silent --show-error --retry 5 --retry-all-errors --output "$file" "$PUBLISHED/${file##*/}" || {
           echo "Not approved: \`quorumseal show $PRODUCT@${VERSION#v}\` says which approvals are missing."

@@ -17,10 +17,12 @@ METHODS = [each.name for each in wire.DESCRIPTOR.services_by_name["CoordinatorSe
 
 @pytest.mark.slow
 def test_no_call_is_anonymous_and_an_invitation_only_enrols(served: Served) -> None:
-    assert {refusal_of(ask_raw, served, each, b"", ()).code for each in METHODS} == {"caller.token"}
+    codes = {each: refusal_of(ask_raw, served, each, b"", ()).code for each in METHODS}
+    assert codes == dict.fromkeys(METHODS, "caller.token") | {"StartForJob": "job.closed"}
     token = ((CALL_HEADER, str(CallToken.make("acme", served.invite("erin").key, at=now()))),)
-    others = [each for each in METHODS if each not in ("GetInvitation", "Enroll")]
+    others = [each for each in METHODS if each not in ("GetInvitation", "Enroll", "StartForJob")]
     assert {refusal_of(ask_raw, served, each, b"", token).code for each in others} == {"caller.not_allowed"}
+    assert refusal_of(ask_raw, served, "StartForJob", b"", token).code == "job.closed"
 
 
 def test_a_token_opens_the_door_only_for_its_key_organisation_and_hour(served: Served) -> None:

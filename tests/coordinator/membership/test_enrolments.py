@@ -29,7 +29,7 @@ def may_call(served: Served, who: str) -> bool:
 def test_an_invitation_lets_one_newcomer_in(database_url: str) -> None:
     with Served(database_url) as served:
         invitation = served.invite("erin")
-        assert fetch_certificate(invitation) == TLS.certificate
+        assert fetch_certificate(invitation.address, invitation.fingerprint) == TLS.certificate
         assert fetch_needs_signing_key(invitation, TLS.certificate)
         assert served.link("dan").get_pending().invited == ("erin",)
         door = served.link(invitation.key)

@@ -5,6 +5,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from quorumseal.cli.deadlines import plan_times
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.refusal import Refusal
@@ -13,7 +14,6 @@ from quorumseal.rules.cases import Ending
 from quorumseal.rules.notes import Reminder, Report
 from quorumseal.rules.statements import read_statement
 from quorumseal.rules.terms import Terms
-from signer_agent.requests.deadlines import plan_times
 from tests.stage.documents import ARTIFACT, DAY, GOOD, names, rule, subject
 from tests.stage.keys import key
 from tests.stage.office import ASKERS, QUORUM

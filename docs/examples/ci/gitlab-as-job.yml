@@ -1,0 +1,70 @@
+# Without a gate: a job asks by GitLab's token, and the last one waits for the approval.
+# Copy this file to .gitlab-ci.yml. What it needs: docs/manuals/jobs.md.
+include:
+  - component: $CI_SERVER_FQDN/acme/quorumseal/verify@0123456789abcdef0123456789abcdef01234567 # your copy
+    inputs:
+      project: acme/quorumseal
+      product: widget
+      published: https://releases.acme.example
+      wait: "50" # minutes; after a later approval, run the job again
+
+stages: [build, ask, publish]
+
+workflow:
+  rules:
+    - if: $CI_COMMIT_TAG =~ /^v/
+
+build: # it runs your code, so it gets no protected variable
+  stage: build
+  image: python:3.13-bookworm@sha256:073ffebb96ae4d0ed73ccad59f08c47bd84af8a79f5258130f8458ac50ad9ff4
+  script:
+    - ci/build # leaves the release in dist/, and its test report and scan in evidence/
+  artifacts:
+    paths: [dist, evidence]
+    expire_in: 30 days
+
+.asks: # it runs no code of the repository
+  stage: ask
+  image:
+    name: registry.acme.example/quorumseal@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
+    entrypoint: [""]
+  cache: []
+  variables:
+    GIT_STRATEGY: empty
+    COORDINATOR: coordinator.acme.example:7443/0123456789abcdef0123456789abcdef
+
+audience: # GitLab makes a job's token before the job starts, so an earlier one says for what
+  extends: .asks
+  needs: [build]
+  script:
+    - audience=$(quorumseal start "widget@${CI_COMMIT_TAG#v}" dist --evidence evidence --print-audience)
+    - echo "ASK=$audience" >ask.env
+  artifacts:
+    reports:
+      dotenv: ask.env
+
+ask:
+  extends: .asks
+  needs: [build, audience]
+  timeout: 5 minutes # the token ends with it
+  id_tokens:
+    QUORUMSEAL_TOKEN:
+      aud: $ASK
+  script:
+    - quorumseal start "widget@${CI_COMMIT_TAG#v}" dist --evidence evidence --as-job "$COORDINATOR"
+
+publish: # it runs no code of the repository
+  extends: .quorumseal
+  stage: publish
+  needs: [build, ask] # not audience: its report would set variables here
+  environment: release
+  script:
+    - | # the token is no argument: other processes on the runner could read it
+      registry=$CI_API_V4_URL/projects/acme%2Freleases/packages/generic # no build can publish there
+      for file in dist/* "$QUORUMSEAL_BUNDLE"; do
+        name=$(basename "$file" | tr @ .) # older registries refuse an @
+        curl --config - --fail --silent --show-error \
+          --upload-file "$file" "$registry/$PRODUCT/${VERSION#v}/$name" <<END
+      user = "release:$RELEASE_TOKEN"
+      END
+      done

@@ -1,0 +1,179 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a job, a stranger, and the thief of a token get from the coordinator."""
+
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import grpc
+import pytest
+
+from coordinator.publication.publisher import Publisher
+from coordinator.server.host import CoordinatorHost
+from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.refusal import Refusal
+from quorumseal.rules.cases import Case, cases_of
+from quorumseal.value import replace
+from quorumseal.wire.connection import start_for_job
+from quorumseal.wire.invitations import certificate_fingerprint
+from quorumseal.wire.messages import SERVICE
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+from quorumseal_addons.forges import door
+from quorumseal_addons.forges.job_token import Ask
+from tests.stage.documents import HOUR, rejection, subject
+from tests.stage.issuer import Issuer, issuing, rsa_key, write_token
+from tests.stage.keys import secret
+from tests.stage.office import ROLES, TERMS, founding
+from tests.stage.served import TLS, Served, ask_raw, now, refusal_of
+from tests.stage.table import for_each_row
+
+REPORT = b"<testsuite/>"
+ASK = Ask(product="widget", version="1.0", artifacts=(subject(),), evidence={"junit.xml": digest_of(REPORT)})
+
+
+class Entrance:
+    """A coordinator that has the key of ci."""
+
+    def __init__(self, served: Served, issuer: Issuer) -> None:
+        self.served, self.issuer = served, issuer
+        allowed = issuer.terms(machine="ci")
+        terms = replace(TERMS, jobs=allowed.jobs, accounts=allowed.accounts)
+        served.writer.clock.record_agreement()
+        served.writer.run(lambda batch: batch.step.adopt(founding(at=now(), notes=terms.to_json()))).result()
+        self.host = CoordinatorHost(served.writer, Publisher(served.writer, ()), Path())
+        served.job_admission = door.Door(self.host, secret("ci")).admit
+
+    def mint(self, **changed: Any) -> bytes:
+        return self.issuer.mint(ASK.audience, **changed)
+
+    def send(self, token: bytes, release: str = "widget@1.0", **changed: Any) -> None:
+        usual = {"artifacts": [canonical_json(subject().to_json())], "evidence": {"junit.xml": REPORT}}
+        header, message = f"Job {release} {token.decode()}", wire.StartForJobRequest(**usual | changed)
+        start_for_job(self.served.address, certificate_fingerprint(TLS.certificate), header, message)
+
+    def cases(self) -> list[Case]:
+        with self.host.log() as (_, history):
+            return cases_of(history, "widget", "1.0")
+
+
+@pytest.fixture
+def entrance(tmp_path: Path) -> Iterator[Entrance]:
+    with Served(str(tmp_path / "database"), founded=False) as served, issuing() as issuer:
+        yield Entrance(served, issuer)
+
+
+def test_the_request_names_the_tokens_person_and_has_the_token_as_evidence(entrance: Entrance) -> None:
+    entrance.send(token := entrance.mint())
+    (case,) = entrance.cases()
+    assert (case.request.signer, case.request.on_behalf_of) == ("ci", "rita")
+    assert case.request.artifacts == (subject(),)
+    found = entrance.host.attachments([each.attachment for each in case.notes.evidence])
+    evidence = {each.name: found[each.attachment].content for each in case.notes.evidence}
+    assert evidence == {"junit.xml": REPORT, "job.jwt": token}
+
+
+def test_evidence_may_be_as_large_as_a_persons(entrance: Entrance) -> None:
+    large = bytes(2 << 20)
+    audience = replace(ASK, evidence={"scan": digest_of(large)}).audience
+    entrance.send(entrance.issuer.mint(audience), evidence={"scan": large})
+    assert len(entrance.cases()) == 1
+
+
+def test_the_same_ask_is_one_request_while_it_is_open_and_once_it_is_approved(entrance: Entrance) -> None:
+    with ThreadPoolExecutor(4) as threads:
+        list(threads.map(entrance.send, [entrance.mint(jti=each) for each in "aabc"]))
+    (case,) = entrance.cases()
+    entrance.served.approve(case.request)
+    entrance.send(entrance.mint(jti="d"))
+    assert [each.is_committed for each in entrance.cases()] == [True]
+
+
+def test_a_token_that_a_member_has_read_does_not_bring_back_a_rejected_request(entrance: Entrance) -> None:
+    entrance.send(token := entrance.mint())
+    entrance.served.link("carol").submit(rejection("carol", entrance.cases()[0].request, now(), ROLES), ())
+    respelt = token[:-1] + bytes([token[-1] + 1])  # the last four bits of base64 say nothing
+    assert [refusal_of(entrance.send, each).code for each in (token, respelt)] == ["job.used"] * 2
+    entrance.send(entrance.mint(jti="run again"))
+    assert [each.ending for each in entrance.cases()] == ["rejected", None]
+
+
+@for_each_row(
+    "claims, sent, cause",
+    [
+        ({}, {"artifacts": [canonical_json(subject(content=b"other").to_json())]}, "aud"),
+        ({}, {"evidence": {"junit.xml": b"forged"}}, "aud"),
+        ({}, {"download": "https://elsewhere.example"}, "aud"),
+        ({}, {"release": "widget@1.1"}, "ref"),
+        ({}, {"release": "gadget@1.0"}, "product"),
+        ({"repository_id": "1"}, {}, "repository_id"),
+        ({"at": now() - HOUR}, {}, "exp"),
+    ],
+)
+def test_a_token_that_is_old_foreign_or_for_something_else_asks_for_nothing(
+    entrance: Entrance, claims: dict[str, Any], sent: dict[str, Any], cause: str
+) -> None:
+    refusal = refusal_of(entrance.send, entrance.mint(**claims), **sent)
+    assert (refusal.code, refusal.facts, entrance.served.state.open) == ("job.token", {"cause": cause}, {})
+
+
+def test_a_job_brings_no_second_token_as_evidence(entrance: Entrance) -> None:
+    token = entrance.issuer.mint(replace(ASK, evidence={"job.jwt": digest_of(b"x")}).audience)
+    assert refusal_of(entrance.send, token, evidence={"job.jwt": b"x"}).code == "request.name_twice"
+
+
+def test_a_token_opens_no_other_call_and_a_members_key_does_not_open_this_one(entrance: Entrance) -> None:
+    header = (("authorization", f"Job widget@1.0 {entrance.mint().decode()}"),)
+    others = {each.name for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods}
+    for method in others - {"StartForJob"}:
+        assert refusal_of(ask_raw, entrance.served, method, b"", header).code == "caller.token", method
+    assert refusal_of(ask_raw, entrance.served, "StartForJob", b"").code == "caller.token"
+
+
+def test_a_stranger_is_refused_before_anything_is_read(entrance: Entrance) -> None:
+    forged, over = write_token(entrance.issuer.claims(ASK.audience), rsa_key("other")), threading.Event()
+
+    def never() -> Iterator[bytes]:
+        over.wait()
+        yield from ()
+
+    call: Any = entrance.served.channel().stream_unary(f"/{SERVICE}/StartForJob")
+    with pytest.raises(grpc.RpcError) as raised:
+        call(never(), 30, (("authorization", f"Job widget@1.0 {forged.decode()}"),))
+    over.set()
+    assert raised.value.details() == "job.token"
+
+
+def test_no_caller_makes_it_ask_the_issuer_twice_in_a_minute(
+    entrance: Entrance, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    entrance.send(entrance.mint())
+    entrance.issuer.keys = {"next": rsa_key("other")}
+    for _ in range(3):
+        assert refusal_of(entrance.send, entrance.mint()).facts == {"cause": "kid"}
+    assert entrance.issuer.calls == len(("its configuration", "its keys"))
+    monkeypatch.setattr(entrance.host, "now", lambda: now() + timedelta(minutes=1))
+    entrance.send(entrance.mint())
+
+
+def test_an_issuer_that_fails_is_left_alone_for_a_minute_too(
+    entrance: Entrance, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    token = entrance.mint()
+    monkeypatch.setattr("tests.stage.issuer.write_jwk", lambda *_: "no key")
+    assert [refusal_of(entrance.send, token).code for _ in range(3)] == ["job.issuer"] * 3
+    assert entrance.issuer.calls == len(("its configuration", "its keys"))
+
+
+def test_without_the_key_that_the_policy_lists_nothing_is_asked(entrance: Entrance) -> None:
+    for admit, code in (
+        (None, "job.closed"),
+        (door.Door(entrance.host, secret("x")).admit, "statement.signature"),
+    ):
+        entrance.served.job_admission = admit
+        with pytest.raises(Refusal) as raised:
+            entrance.send(entrance.mint())
+        assert raised.value.code == code
