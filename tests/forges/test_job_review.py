@@ -196,6 +196,13 @@ def test_the_machine_needs_a_token_also_for_a_product_without_a_job(acme: Acme) 
     acme.check_nobody_approves("lets no job ask for widget")
 
 
+def test_one_products_machine_does_not_ask_with_the_token_of_anothers(acme: Acme) -> None:
+    jobs = acme.issuer.job("gadget", "ci"), acme.issuer.job("widget", "pipelines")
+    acme.people.office.change(notes=replace(acme.people.office.state.terms, jobs=jobs).to_json())
+    acme.ask()
+    acme.check_nobody_approves("says more than a job can")
+
+
 def test_a_persons_request_asks_no_issuer(acme: Acme) -> None:
     acme.people.force("bob")
     acme.people.run("alice", "approve widget@1.0 --yes")
