@@ -55,7 +55,7 @@ def open_signer(kind: Format, environment: Mapping[str, str], *services: Service
         pytest.skip(f"{kind.name}, for want of {', '.join(missing)}")
     with open_workshop(**environment) as workshop, ExitStack() as stack:
         for each in services:
-            stack.enter_context(_serving(each, workshop))
+            stack.enter_context(serving(each, workshop))
         workshop.prepare([kind])
         yield workshop
 
@@ -82,7 +82,7 @@ def check_image(kind: Format, workshop: Workshop) -> None:
 
 
 @contextmanager
-def _serving(service: Service, workshop: Workshop) -> Iterator[None]:
+def serving(service: Service, workshop: Workshop) -> Iterator[None]:
     port, spare, metrics = (free_address().partition(":")[2] for _ in range(3))
     workshop.environment[service.name] = port
     workshop.run(service.keys, "signing")
