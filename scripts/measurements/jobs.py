@@ -1,0 +1,99 @@
+# SPDX-License-Identifier: Apache-2.0
+"""From a job's token to a verified bundle, with tokens that npm's oidc-provider signs and lists the keys of.
+
+It plays GitHub, then GitLab, by the claims that they document.  It needs node, npm and npm's registry.
+"""
+
+import json
+import shutil
+import subprocess
+import time
+from argparse import ArgumentParser
+from collections.abc import Iterator
+from contextlib import contextmanager
+from functools import partial
+from http.client import HTTPConnection
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from urllib.parse import urlencode
+
+from tests.forges.stage.keyless import found_with_job, run_job
+from tests.stage.issuer import Issuer
+from tests.stage.team import THREE, Team, free_address, gather
+
+_PACKAGE = "oidc-provider@9.16.1"
+
+
+def main() -> None:
+    ArgumentParser(prog="scripts/measure jobs", epilog=__doc__).parse_known_args()
+    with TemporaryDirectory() as scratch:
+        folder = Path(scratch)
+        install = ["npm", "install", "--silent", "--ignore-scripts", "--prefix", scratch, _PACKAGE]
+        subprocess.run(install, check=True)
+        shutil.copy(Path(__file__).with_name("jobs_issuer.mjs"), folder)
+        with _providing(folder) as place, _providing(folder) as other_place:
+            for forge in ("github", "gitlab"):
+                (folder / forge).mkdir()
+                with gather(folder / forge) as team:
+                    _release(team, Issuer(f"http://{place}", forge), Issuer(f"http://{other_place}", forge))
+
+
+@contextmanager
+def _providing(folder: Path) -> Iterator[str]:
+    place = free_address()
+    words = ["node", "jobs_issuer.mjs", place]
+    with subprocess.Popen(words, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as provider:
+        try:
+            if provider.stdout is None or b"listens\n" not in provider.stdout:
+                raise SystemExit("oidc-provider did not start")
+            yield place
+        finally:
+            provider.kill()
+
+
+def _fetch_token(issuer: Issuer, audience: str, **changed: str) -> bytes:
+    """The provider itself writes issuer, audience and times."""
+    claims = issuer.claims(audience) | changed
+    named = {name: value for name, value in claims.items() if name not in ("iss", "aud", "iat", "nbf", "exp")}
+    form = {"grant_type": "client_credentials", "client_id": "runner", "resource": audience}
+    headers = {"Content-Type": "application/x-www-form-urlencoded", "Claims": json.dumps(named)}
+    connection = HTTPConnection(issuer.address.removeprefix("http://"), timeout=30)
+    connection.request("POST", "/token", urlencode(form | {"client_secret": "runner"}), headers)
+    return str(json.load(connection.getresponse())["access_token"]).encode()
+
+
+def _release(team: Team, issuer: Issuer, other: Issuer) -> None:
+    address, runner = found_with_job(team, issuer), team.machine("runner")
+    job = partial(run_job, team, issuer.forge, f"start widget@1.0 {team.build('1.0')} --as-job {address}")
+    mint, branch = partial(_fetch_token, issuer), "refs/heads/main"
+    for title, hostile, says in (
+        ("another provider's token", partial(_fetch_token, other), "token's kid"),
+        ("a branch's token", partial(mint, ref=branch, ref_path=branch), "token's ref"),
+        ("a token for other files", lambda audience: mint(audience[:-8] + "0" * 8), "for other files"),
+    ):
+        _expect(f"{issuer.forge}: {title} is refused", holds=says in job(hostile).text)
+    began = time.monotonic()
+    _expect(f"{issuer.forge}: the job asks, twice", holds=job(mint).exit == job(mint).exit == 0)
+    seconds = (time.monotonic() - began) / 2
+    _expect(f"{issuer.forge}: that is one request", holds=len(team.record("1.0")["requests"]) == 1)
+    for name in THREE:
+        team.run(name, "approve widget@1.0 --yes")
+    found = team.record("1.0")["findings"]
+    checked = [each["signed_by"] for each in found if each["finding"]["code"] == "job"]
+    _expect(f"{issuer.forge}: each approver's agent has checked the token", holds=checked == [[*THREE]])
+    team.publish("widget@1.0")
+    _expect(f"{issuer.forge}: the bundle verifies", holds=team.verify("1.0").exit == 0)
+    kept = [each.name for each in runner.iterdir()]
+    _expect(
+        f"{issuer.forge}: the job kept nothing; {seconds:.1f} s to ask", holds=kept == ["widget-1.0.tar.gz"]
+    )
+
+
+def _expect(says: str, *, holds: bool) -> None:
+    if not holds:
+        raise SystemExit(f"NOT SO: {says}")
+    print(says, flush=True)
+
+
+if __name__ == "__main__":
+    main()
