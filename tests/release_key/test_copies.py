@@ -201,6 +201,12 @@ def test_a_broken_or_endless_archive_starts_no_signer(site: Site) -> None:
     assert "has more than" in str(site.refuse(whole[:start] + huge.tobuf() + bytes(20_000)))
 
 
+def test_a_few_bytes_cannot_fill_the_disk_as_a_file_with_holes(site: Site) -> None:
+    holes = tarfile.TarInfo("widget.exe")
+    holes.pax_headers = {"GNU.sparse.map": "0,2", "GNU.sparse.size": str(1 << 20)}
+    assert "no plain file" in str(site.refuse(site.pack(site.release(), [TEXT, (holes, b"MZ")])))
+
+
 def test_the_unpacker_has_no_secret_of_the_environment(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
     Path("spy.py").write_text("import os\nopen('spied', 'w').write(str(os.environ))")
     monkeypatch.setattr(unpacker, "__file__", "spy.py")
@@ -256,6 +262,13 @@ def test_a_revocation_that_the_machine_hears_of_meanwhile_stops_it(
         return now()
 
     assert site.refuse(given, clock, started=started).code == "release.revoked"
+
+
+def test_a_pipeline_alone_can_hide_a_revocation_but_only_for_two_hours(site: Site) -> None:
+    given = site.pack(site.release())
+    site.office.release(action="revoke", artifacts=())
+    assert site.refuse(given, lambda: now() + 90 * MINUTE).code == "status.stale"
+    assert site.sign(given)["widget.exe"] == b"MZ+signed"  # docs/limits.md
 
 
 def test_a_caller_gains_no_time_by_sending_slowly(site: Site) -> None:
@@ -317,6 +330,25 @@ def revoke_key(site: Site, _: Request) -> None:
     site.office.change(release_keys=(), revoked_keys=revoked_keys("release", site.office.state.ledger.head))
 
 
+def replace_key(site: Site, _: Request) -> None:
+    """Nobody guards a key that is out of use, and whoever ran its machine may have left with it."""
+    site.office.change(release_keys=listing("other"))
+
+
+def leave_a_file_out(site: Site, asked: Request) -> None:
+    """A thief's statement.  All that is left is unchanged, so the quorum would seem to vouch for it."""
+    for each in Path("signed/docs").iterdir():
+        each.unlink()
+    Path("signed/widget.exe").write_bytes(EXE[1])
+    Path("signed", STATEMENT).write_bytes(write_statement(asked, [subject(*EXE)], site.key))
+
+
+def call_a_file_an_image(site: Site, asked: Request) -> None:
+    leave_a_file_out(site, asked)
+    shipped = [subject(*EXE), replace(subject(*TEXT), uri=IMAGE.uri)]
+    Path("signed", STATEMENT).write_bytes(write_statement(asked, shipped, site.key))
+
+
 def list_for_gadget(site: Site, asked: Request) -> None:
     site.office.change(release_keys=(*listing(), *listing("other", "gadget")))
     restate("other")(site, asked)
@@ -342,6 +374,9 @@ def revoke_the_copy(site: Site, _: Request) -> None:
         (restate("release", "2.0"), "copies.other"),
         (list_for_gadget, "copies.signature"),
         (revoke_key, "copies.signature"),
+        (replace_key, "copies.signature"),
+        (leave_a_file_out, "copies.other"),
+        (call_a_file_an_image, "copies.other"),
         (lambda site, _: site.office.release(action="revoke", artifacts=()), "release.revoked"),
         (revoke_the_copy, "release.revoked"),
     ],

@@ -39,25 +39,25 @@ def write_statement(request: Request, shipped: Sequence[Subject], key: PrivateKe
 
 
 def open_statement(data: bytes, release: VerifiedRelease) -> tuple[PublicKey, tuple[Subject, ...]]:
-    """Return a release key of the product, and what it says was made of a release."""
-    ceremony, newest = release.commit.ceremony, release.newest_policy
-    request, revoked = ceremony.request, {each.id for each in newest.revoked_keys}
-    listed = (*ceremony.policy.release_keys, *newest.release_keys)
-    keys = [each.key for each in listed if request.product in each.products and each.key.id not in revoked]
+    """Return today's release key of the product, and what it says was made of a release."""
+    request = release.commit.ceremony.request
+    keys = [each.key for each in release.newest_policy.release_keys if request.product in each.products]
     envelope = Envelope.read(Fields(read_json(data, max_bytes=MAX_DOCUMENT_BYTES)))
     check_spelling(envelope.to_json(), data)
     key = next((each for each in map(load_key, keys) if each and envelope.is_signed_by(each)), None)
     if key is None:
         reason = f"no release key of {request.product} vouches for the copies"
         next_step = (
-            "The key may be newer than the bundle, or revoked. Add --status with the newest status.json."
+            "The key may be newer than the bundle, or replaced. Add --status with the newest status.json."
         )
         raise ExplainedError("copies.signature", reason, next_step)
     subjects = Fields(read_json(envelope.payload, max_bytes=MAX_DOCUMENT_BYTES)).objects("subject")
     shipped = tuple(map(Subject.read, subjects))
     said = read_payload_about(envelope.payload, {Derivation: shipped})
     is_about_it = (said.request, said.approved) == (request.digest, files_in(request.artifacts))
-    if not is_about_it or request.action is not Action.RELEASE:
-        reason = "the copies are not of the release in the bundle, or that is a break-glass"
+    # Or the key alone could drop a file, and the unchanged rest would pass as the quorum's whole release.
+    is_whole = {each.name for each in said.approved} <= {each.name for each in files_in(shipped)}
+    if not is_about_it or not is_whole or request.action is not Action.RELEASE:
+        reason = "the copies are not of the whole release in the bundle, or that is a break-glass"
         raise ExplainedError("copies.other", reason, "Download all of the release again.")
     return key, shipped

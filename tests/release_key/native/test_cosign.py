@@ -55,3 +55,22 @@ def test_a_product_has_images_signed_only_in_its_own_repositories(
         workshop.run("printf '#!/bin/sh\\necho started\\n' >home/cosign; chmod +x home/cosign")
         answer = workshop.attempt(f"PATH=$HOME:$PATH signing/sign {repository}@sha256:{'0' * 64}")
     assert (answer.exit, answer.out) == ((0, "started\n") if is_signed else (1, ""))
+
+
+@pytest.mark.parametrize(
+    ("name", "signer", "own", "other"),
+    [
+        ("widget.zip", "cosign", "PK", '{"critical":'),
+        ("widget.zip", "cosign", "PK", "DSSEv1 28 application/vnd.in-toto+json"),
+        ("repomd.xml", "gpg", "<?xml version", "Origin: acme"),
+        ("v1.0.tag", "ssh-keygen", "object 0123", "tree 0123"),
+    ],
+)
+def test_no_file_is_signed_whose_signature_would_pass_for_another_kind(
+    name: str, signer: str, own: str, other: str
+) -> None:
+    with open_workshop() as workshop:
+        workshop.run(f"printf '#!/bin/sh\\necho started >&2\\n' >home/{signer}; chmod +x home/{signer}")
+        for start, expected in (own, (0, True)), (other, (1, False)):
+            answer = workshop.attempt(f"echo '{start}' >{name}; PATH=$HOME:$PATH signing/sign {name}")
+            assert (answer.exit, "started" in answer.err) == expected
