@@ -47,6 +47,13 @@ def is_installed_or_ours(place: str) -> bool:
 
 
 @pytest.mark.slow
+def test_no_file_has_the_marks_of_a_merge() -> None:
+    found = subprocess.run(
+        ["git", "grep", "-lE", "^(<{7}|>{7}) "], cwd=ROOT, capture_output=True, check=False
+    )
+    assert (found.returncode, found.stdout) == (1, b"")
+
+
 def test_every_package_that_is_imported_is_installed_or_lies_in_this_project() -> None:
     """Another checkout has packages of the same names, and they would pass for ours."""
     names = {name for path in files_ending(".py") for name in imported_packages(path)}
