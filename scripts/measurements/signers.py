@@ -45,6 +45,7 @@ def _conda(program: str, package: str) -> str:
 
 
 FETCH: Final = {
+    "cosign": _conda("cosign", "cosign=3.0.4"),
     "crane": _conda("crane", "crane=0.21.6"),
     "helm": _conda("helm", "kubernetes-helm=4.2.0"),
     "vault": _conda("vault", "vault=2.0.1"),
@@ -53,11 +54,10 @@ FETCH: Final = {
         printf '#!/bin/sh\\nexec java -jar "${{0%%/*}}/../jsign-7.1.jar" "$@"\\n' >jsign; chmod +x jsign""",
     "notation": _go("notation", "github.com/notaryproject/notation/cmd/notation", "v1.3.2"),
     "relic": _go("relic", "github.com/sassoftware/relic/v8", "v8.2.0"),
-    "rekor": _go("rekor", "github.com/sigstore/rekor-tiles/v2/cmd/rekor-server/posix", "v2.3.0"),
+    # From 2.3.0 on it takes no image from this cosign, and a newer cosign is long to build.
+    "rekor": _go("rekor", "github.com/sigstore/rekor-tiles/v2/cmd/rekor-server/posix", "v2.2.1"),
     "fulcio": _go("fulcio", "github.com/sigstore/fulcio", "v1.8.8"),
     "tesseract": _go("tesseract", "github.com/transparency-dev/tesseract/cmd/tesseract/posix", "v0.1.1"),
-    # conda-forge's 3.0.4 cannot log an image in this Rekor.
-    "cosign": _go("cosign", "github.com/sigstore/cosign/v3/cmd/cosign", "v3.1.1"),
 }
 """For ``sh -e`` in an empty folder.  All other programs are Debian's, which ``.ci/run`` names."""
 
@@ -104,7 +104,7 @@ def _run_tests(only: str) -> Iterator[tuple[str, str, str]]:
     with TemporaryDirectory() as folder:
         report = Path(folder, "report.xml")
         options = ["-k", only, "-o", "python_files=test_*.py trials.py", f"--junitxml={report}"]
-        ended = _run(*apart, sys.executable, "-m", "pytest", _TESTS, *options)
+        ended = _run(*apart, sys.executable, "-m", "pytest", _TESTS, "--tb=short", *options)
         if ended.returncode not in (0, 1) or not report.exists():
             raise SystemExit(ended.stdout)
         tests = ElementTree.parse(report).iter("testcase")  # noqa: S314 - pytest wrote it
@@ -114,8 +114,10 @@ def _run_tests(only: str) -> Iterator[tuple[str, str, str]]:
             what = ", ".join(each.name for each in FORMATS)
         if len(test) == 0:
             yield "passed", what, ""
+        elif test[0].tag == "skipped":
+            yield "NOT RUN", what, test[0].get("message", "")
         else:
-            yield "NOT RUN" if test[0].tag == "skipped" else "FAILED", what, test[0].get("message", "")
+            yield "FAILED", what, test[0].text or ""
 
 
 def _run(*words: str, folder: str | None = None) -> "subprocess.CompletedProcess[str]":

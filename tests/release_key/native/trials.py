@@ -93,7 +93,7 @@ CERTIFICATE_LOG = Service(
         openssl req -x509 -newkey {P256} -subj /O=acme/CN=fulcio -passout pass:fulcio -keyout fulcio.key \\
             -addext keyUsage=critical,keyCertSign -out fulcio.pem
         openssl ec -in ct.key -out ct.key""",
-    serve="""tesseract --private_key ct.key --origin 127.0.0.1:$CT --storage_dir "$PWD/certificates" \\
+    serve="""tesseract --private_key ct.key --origin 127.0.0.1 --storage_dir "$PWD/certificates" \\
         --roots_pem_file fulcio.pem --ext_key_usages CodeSigning --http_endpoint 127.0.0.1:$CT""",
 )
 ISSUER = "$VAULT_ADDR/v1/identity/oidc"
