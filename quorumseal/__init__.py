@@ -22,4 +22,5 @@ else:
         return verify
 
 
+__version__ = "1.0.0rc1"
 __all__ = ["Refusal", "verify"]

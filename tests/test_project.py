@@ -5,6 +5,7 @@ import ast
 import re
 import subprocess
 import sys
+import tomllib
 import zipfile
 from collections.abc import Iterator
 from functools import cache
@@ -13,6 +14,8 @@ from pathlib import Path
 from urllib.parse import unquote
 
 import pytest
+
+import quorumseal
 
 ROOT = Path(__file__).resolve().parents[1]
 PACKAGES = ("quorumseal", "coordinator", "signer_agent", "quorumseal_addons")
@@ -94,6 +97,13 @@ def test_requirements_are_pinned_with_hashes_and_name_no_registry(name: str) -> 
     for pin in pins:
         assert re.match(r"[a-z0-9-]+==[0-9]", pin)
         assert re.search(r"--hash=sha256:[0-9a-f]{64}", pin)
+
+
+def test_package_go_program_and_changelog_name_one_version() -> None:
+    version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
+    assert quorumseal.__version__ == version
+    assert f'programVersion = "{version}"' in (ROOT / "verifier_go/internal/command/options.go").read_text()
+    assert re.findall(r"(?m)^## ([^\s,]+)", (ROOT / "CHANGELOG.md").read_text())[0] == version
 
 
 def relative_links(document: Path) -> list[str]:

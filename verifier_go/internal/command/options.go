@@ -12,7 +12,12 @@ import (
 	"quorumseal.dev/verifier/internal/shown"
 )
 
-const help = `Says whether a quorum approved exactly these files. Only exit code 0 means yes.
+// programVersion stands in the help. No option prints it alone, since only a verified file may end in 0.
+const programVersion = "1.0.0rc1"
+
+const help = "quorumseal-verify " + programVersion + `
+
+Says whether a quorum approved exactly these files. Only exit code 0 means yes.
 
 quorumseal-verify PATH... --trust FILE [OPTION...]
 
