@@ -32,7 +32,7 @@ def start(
     [
         ("", 2, "keep a trust file up to date"),
         ("--help", 0, "keep a trust file up to date"),
-        ("--version", 0, "quorumseal 0."),
+        ("--version", 0, "quorumseal 1."),
         ("verfy", 2, "Did you mean quorumseal verify?"),
         ("trust", 2, "usage: quorumseal trust COMMAND"),
         ("trust updte", 2, "Did you mean quorumseal trust update?"),
