@@ -59,6 +59,8 @@ def check_holders(organisation: str, present: Policy, policy: Policy) -> None:
 
 def check_needed(names: frozenset[str], needed: int, policy: Policy) -> None:
     """The key stands for a whole quorum.  So no role of several is enough, nor are those who use a page."""
+    if machines := names & terms_of(policy).job_machines:
+        raise mistake(f"{min(machines)} can hold no share: the coordinator has its keys")
     holders = [each for each in policy.signers if each.name in names]
     roles = {need.role for rule in _release_rules(policy) if len(rule.quorum) > 1 for need in rule.quorum}
     groups = {f"in {role}": [role in each.roles for each in holders] for role in sorted(roles - {EVERYONE})}

@@ -9,6 +9,7 @@ from quorumseal.governance.mistakes import mistake, unworkable
 from quorumseal.governance.plan import ANYBODY, EVERYONE, Plan
 from quorumseal.governance.seats import asking_in_vain, can_be_filled, requesters_of, rules_for
 from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
+from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import MAX_SIGNERS, Signer
 from quorumseal.terminal.foreign_text import visible
 from quorumseal.terminal.words import names_text
@@ -59,6 +60,9 @@ def _check_jobs(plan: Plan) -> None:
         if more := roles & barred:
             reason = f"{job.machine} may only ask for releases, but its role {min(more)} can do more"
             raise mistake(reason, next_step)
+        if any(roles & rule.requesters and count_seats(rule.quorum) == 1 for rule in releases):
+            reason = f"An approver who runs the coordinator could ask as {job.machine}, and release alone"
+            raise mistake(reason, "Have two approve. With requester_counts = true, one is whoever pushed.")
         if job.machine in (plan.witnesses or ()):
             raise mistake(f"{job.machine} cannot be a witness: the coordinator has its keys")
 

@@ -18,7 +18,8 @@ from quorumseal_addons.forges.job_token import TOKEN_FILE, Ask, check_token, fet
 def check_job(request: Request, evidence: Mapping[str, bytes], terms: Terms, *, at: datetime) -> Finding:
     """Return what the token proves.  ``at`` is when the log took the request."""
     job, notes = find_job(terms, request.product), request_notes(request)
-    if request.signer != job.machine or request.action is not Action.RELEASE or notes.reason:
+    says_more = request.action is not Action.RELEASE or notes.reason or notes.supersedes
+    if request.signer != job.machine or says_more:
         raise _refusal("The request says more than a job can")
     if TOKEN_FILE not in evidence:
         raise _refusal("The job's token is missing")

@@ -161,10 +161,10 @@ def _hash_own_files(paths: Sequence[str]) -> Files:
 
 
 def _find_asked_before(desk: Desk, release: Release) -> Case:
-    """Only bytes that were approved, or one's own: anybody else's last request could be anything."""
+    """Only bytes that were approved, or that one has signed for: a machine can ask in anybody's name."""
     cases = [each for each in cases_of(desk.agent.history, *release) if each.request.action.releases]
     approved = [each for each in cases if each.is_committed]
-    if known := approved or [each for each in cases if desk.name in each.request.requesters]:
+    if known := approved or [each for each in cases if each.request.signer == desk.name]:
         return known[-1]
     reason = f"You have named no files of {release}"
     raise ExplainedError("usage.arguments", reason, "Name them, or their folder, after the release.")

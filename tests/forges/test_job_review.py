@@ -207,3 +207,29 @@ def test_a_persons_request_asks_no_issuer(acme: Acme) -> None:
     acme.people.force("bob")
     acme.people.run("alice", "approve widget@1.0 --yes")
     assert acme.issuer.calls == 0
+
+
+def test_nobody_asks_in_their_own_name_for_files_that_the_coordinator_chose(acme: Acme) -> None:
+    acme.people.build(b"worm")
+    acme.ask({TOKEN_FILE: None}, artifacts=(subject(ARTIFACT, b"worm"),))
+    for line in ("start widget@1.0", "break-glass widget@1.0 --why Hurry."):
+        assert "named no files" in acme.people.refused("bob", f"{line} --yes", ends=2).text
+
+
+def test_the_coordinator_does_not_hide_a_persons_request_by_claiming_to_replace_it(acme: Acme) -> None:
+    other = acme.people.force("bob", artifacts=(subject(ARTIFACT, b"other"),))
+    forged = acme.ask(notes={"supersedes": other.digest})
+    line = f"approve widget@1.0 --request {forged.digest[:16]} --yes"
+    assert acme.people.refused("alice", line, ends=3).code == "job.token"
+
+
+def test_a_rejected_request_that_the_coordinator_logs_again_has_a_warning(acme: Acme) -> None:
+    token = acme.token()
+    first = acme.ask({TOKEN_FILE: token})
+    acme.people.office.reject(acme.people.office.reject(first, "carol"), "dan")
+    acme.ask({TOKEN_FILE: token})
+    assert (
+        "carol and dan rejected this version before"
+        in acme.people.refused("alice", "approve widget@1.0 --yes").text
+    )
+    assert not acme.machine_approves()

@@ -6,6 +6,7 @@ import pytest
 from quorumseal.governance.commented_file import write_plan
 from quorumseal.governance.description import describe
 from quorumseal.governance.differences import compare_policies
+from quorumseal.governance.holders import check_needed
 from quorumseal.governance.policy_file import read_plan
 from tests.governance.acme import FILE, GovernedOffice, first_proposal, refusal_of
 from tests.stage.documents import names
@@ -84,6 +85,7 @@ def test_whoever_leaves_takes_their_account_along() -> None:
         ("{ everyone = 2 }", "{ everyone = 2, jobs = 1 }", "its role jobs can do more"),
         ('lasts = "2d"', 'requesters = ["jobs"]', "its role jobs can do more"),
         ("[root]", '[witnesses]\nmembers = ["alice", "ci"]\n[root]', "ci cannot be a witness"),
+        ("engineering = 1, security = 1 }\nrequesters", "security = 1 }\nrequesters", "and release alone"),
         ('"managers", "jobs"', '"managers"', "No rule lets ci ask for a release of widget"),
         ("[jobs.widget]", "[jobs.gizmo]", "No rule lets ci ask for a release of gizmo"),
         ('machine = "ci"', 'machine = "rita"', "no such machine"),
@@ -104,3 +106,9 @@ def test_whoever_leaves_takes_their_account_along() -> None:
 def test_a_jobs_machine_only_asks_and_its_lines_mean_one_thing(was: str, now: str, why: str) -> None:
     assert was in WITH
     assert why in refusal_of(lambda: first_proposal(WITH.replace(was, now)))
+
+
+def test_a_jobs_machine_holds_no_share_of_a_release_key() -> None:
+    policy = first_proposal(WITH).policy
+    check_needed(names("alice carol"), 2, policy)
+    assert "ci can hold no share" in refusal_of(lambda: check_needed(names("alice ci"), 2, policy))
