@@ -17,10 +17,11 @@ from coordinator.log.head import Head, load_head
 from coordinator.storage.engines import Engines, file_of
 from coordinator.storage.files import open_own_file, sync_to_disk
 from coordinator.storage.location import forget_location
+from coordinator.storage.migrations import migrate
 from coordinator.storage.relocation import copy_database
 from coordinator.storage.sqlite import lock_file
-from coordinator.storage.storage import Storage
-from coordinator.storage.tables import find_organisation
+from coordinator.storage.storage import Storage, read_version
+from coordinator.storage.tables import VERSION, find_organisation
 from quorumseal.cli.refusals import ExplainedError
 
 _SIDE_FILE_SUFFIXES: Final = ("-wal", "-shm", "-journal")
@@ -35,19 +36,26 @@ def is_backup(file: Path) -> bool:
     return False
 
 
-def write_backup(database: str, file: Path, organisation: str) -> Head | None:
+def write_backup(database: str, file: Path, organisation: str, *, replace: bool = False) -> Head | None:
     """Copy a database into a new file, also while a coordinator writes; return the head of its log."""
-    if file.exists():
+    if file.exists() and not replace:
         raise _unusable(f"there is something at {file} already", "Name a file that is not there.")
-    with closing(Storage(database, organisation)) as storage, _draft(file) as draft:
-        if storage.engines.file is None:
+    is_older = read_version(database, organisation) < VERSION
+    with closing(Engines(database)) as engines, _draft(file) as draft:
+        if engines.file is None:
             with closing(Engines(str(draft))) as copy:
-                copy_database(storage.engines, copy)
+                copy_database(engines, copy)
         else:
-            _copy_file(storage.engines.file, draft, "mode=rw")
-        _, head = _examine(draft, organisation, name=file)
+            _copy_file(engines.file, draft, "mode=rw")
+        if is_older:  # it stays so, for the older program; what is examined is an upgraded copy of it
+            with _draft(file) as trial:
+                _copy_file(draft, trial, "mode=rw")
+                _, head = _examine(trial, organisation, name=file)
+            _mark_as_copy(draft)
+        else:
+            _, head = _examine(draft, organisation, name=file)
         sync_to_disk(draft)
-        os.link(draft, file)  # unlike a rename, it replaces nothing
+        (os.replace if replace else os.link)(draft, file)  # a link replaces nothing
         return head
 
 
@@ -112,7 +120,7 @@ def _copy_file(file: Path, draft: Path, how: str) -> None:
 
 
 def _examine(draft: Path, organisation: str | None, *, name: Path) -> tuple[str, Head | None]:
-    """Refuse a copy that the organisation could not go on with, and mark it as a copy."""
+    """Refuse a copy that the organisation could not go on with; upgrade it, and mark it as a copy."""
     try:
         with closing(sqlite3.connect(draft)) as copy:
             (said,) = copy.execute("PRAGMA integrity_check(1)").fetchone()
@@ -120,12 +128,20 @@ def _examine(draft: Path, organisation: str | None, *, name: Path) -> tuple[str,
         said = str(error)
     if said != "ok":
         raise _damaged(name, said)
-    with closing(Storage(str(draft), organisation)) as storage, storage.writing() as transaction:
-        forget_location(transaction.connection)
+    if read_version(str(draft), organisation) < VERSION:
+        with closing(Engines(str(draft))) as engines, engines.writing() as connection:
+            migrate(connection)
+    with closing(Storage(str(draft), organisation)) as storage, storage.reading() as transaction:
         head = load_head(transaction)
+    _mark_as_copy(draft)
+    return storage.organisation, head
+
+
+def _mark_as_copy(draft: Path) -> None:
+    with closing(Engines(str(draft))) as engines, engines.writing() as connection:
+        forget_location(connection)
     with closing(sqlite3.connect(draft)) as copy:
         copy.execute("PRAGMA journal_mode = DELETE")  # no journal beside the file
-    return storage.organisation, head
 
 
 def _put_aside(target: Path) -> str | None:

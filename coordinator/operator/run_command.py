@@ -25,7 +25,9 @@ ABOUT: Final = """\
 Serve the organisation until SIGTERM or Ctrl-C, which let calls finish.
 
 Of several coordinators on one PostgreSQL database one serves, and the others
-stand by. The running log goes to standard error."""
+stand by. The running log goes to standard error.
+
+A database of an older version is first backed up, and then upgraded."""
 
 _SECONDS_BETWEEN_LOOKS: Final = 0.1
 _log = logging.getLogger(__name__)

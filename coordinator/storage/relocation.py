@@ -10,8 +10,9 @@ from sqlalchemy import Connection, Row, Table, insert, inspect, select
 
 from coordinator.storage.engines import Engines
 from coordinator.storage.location import forget_location
+from coordinator.storage.migrations import tables_of
 from coordinator.storage.sessions import read_coordinators
-from coordinator.storage.tables import attachments, metadata
+from coordinator.storage.tables import attachments, identity, metadata
 from quorumseal.cli.refusals import ExplainedError
 
 _ROWS_PER_READ: Final = 256
@@ -26,8 +27,8 @@ def copy_database(here: Engines, there: Engines) -> str | None:
     """
     with here.reading() as source, there.writing_in_turn() as target:
         aside = _put_tables_aside(target) if there.postgresql else None
-        metadata.create_all(target, checkfirst=False)
-        for table in metadata.sorted_tables:
+        for table in tables_of(source.execute(select(identity.c.version)).scalar_one()):
+            table.create(target)
             sent = 0
             for rows in _read_rows(source, table):
                 target.execute(insert(table), [row._asdict() for row in rows])

@@ -21,8 +21,8 @@ from quorumseal.cli.refusals import ExplainedError
 from quorumseal.terminal.foreign_text import as_word
 
 FORMAT: Final = 1
-VERSION: Final = 1
-"""Of the tables, and of the labels and the snapshot in them."""
+VERSION: Final = 2
+"""Of the tables, and of the labels, papers and snapshot in them.  ``migrations`` leads here."""
 
 metadata: Final = MetaData(naming_convention={"pk": "%(table_name)s_key"})
 # SQLite makes only its own INTEGER the key that rows are ordered by.
@@ -39,9 +39,10 @@ identity: Final = Table(
 head: Final = Table(
     "head",
     metadata,
-    Column("size", BigInteger, primary_key=True, autoincrement=False),
+    Column("entries", BigInteger, nullable=False),
     Column("checkpoint", LargeBinary, nullable=False),
     Column("snapshot", LargeBinary, nullable=False),
+    Column("one", Integer, primary_key=True, autoincrement=False, server_default="1"),
 )
 finished_logs: Final = Table(
     "finished_logs",
@@ -86,6 +87,19 @@ _NAMES: Final = {
 _TABLE_OF_FORMAT_0: Final = "log_head"
 
 
+class OlderDatabaseError(ExplainedError):
+    """Until it is upgraded, it can only be backed up or replaced."""
+
+    def __init__(self, version: int) -> None:
+        super().__init__(
+            "coordinator.database_older",
+            "an older quorumseal made this database",
+            "Stop all older coordinators. Then this backs it up, and upgrades it:",
+            command="quorumseal coordinator run",
+        )
+        self.version = version
+
+
 def find_organisation(connection: Connection, expected: str | None) -> str | None:
     """Return whose database this is, or None without tables; refuse one that no coordinator may use."""
     names = {*connection.exec_driver_sql(_NAMES[connection.dialect.name]).scalars()}
@@ -102,21 +116,30 @@ def find_organisation(connection: Connection, expected: str | None) -> str | Non
         return None
     columns = select(identity.c.format, identity.c.version, identity.c.organisation)
     row = connection.execute(columns).first() if identity.name in names else None
-    if row is not None and (row.format, row.version) != (FORMAT, VERSION):
-        raise ExplainedError(
-            "coordinator.database_format",
-            "a newer quorumseal made this database",
-            "Install the newer one here, too.",
-        )
-    if row is None or not whole <= names or not _ends_at_its_head(connection):
+    if row is None or row.version < 1:
         raise incomplete()
+    if row.format != FORMAT or row.version > VERSION:
+        raise newer_database()
     if expected not in (None, row.organisation):
         raise ExplainedError(
             "coordinator.other_organisation",
             f"this database belongs to {as_word(row.organisation)}, not to {expected}",
             "Name this organisation's own database.",
         )
+    if row.version < VERSION:
+        raise OlderDatabaseError(row.version)
+    if not whole <= names or not _ends_at_its_head(connection):
+        raise incomplete()
     return str(row.organisation)
+
+
+def newer_database() -> ExplainedError:
+    return ExplainedError(
+        "coordinator.database_format",
+        "a newer quorumseal made or upgraded this database",
+        "Install the newer one here, too, in its checkout:",
+        command="pipx install --force '.[agent,coordinator,postgresql]'",
+    )
 
 
 def incomplete() -> ExplainedError:
@@ -130,4 +153,4 @@ def incomplete() -> ExplainedError:
 
 def _ends_at_its_head(connection: Connection) -> bool:
     newest = select(func.coalesce(func.max(entries.c.position), -1)).scalar_subquery()
-    return [*connection.execute(select(head.c.size - newest)).scalars()] == [1]
+    return [*connection.execute(select(head.c.entries - newest)).scalars()] == [1]

@@ -133,7 +133,7 @@ def test_two_coordinators_may_meet_on_an_empty_database(database_url: str) -> No
         ("DROP TABLE labels", "coordinator.incomplete"),
         ("DELETE FROM identity", "coordinator.incomplete"),
         ("DELETE FROM head", "coordinator.incomplete"),
-        ("UPDATE head SET size = 7", "coordinator.incomplete"),
+        ("UPDATE head SET entries = 7", "coordinator.incomplete"),
     ],
 )
 def test_a_bad_database_is_refused(storage: Storage, database_url: str, harm: str, code: str) -> None:

@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An upgrade is whole or has not happened.  `scripts/measure upgrade` does it with the real older program."""
+
+import os
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from alembic.autogenerate import compare_metadata
+from alembic.migration import MigrationContext
+from sqlalchemy import Connection, Engine, event, func, inspect, select
+
+from coordinator.log.backup import restore_backup, write_backup
+from coordinator.log.head import Head, load_head
+from coordinator.log.upgrade import upgrade_database
+from coordinator.storage.engines import Engines
+from coordinator.storage.sessions import PROGRAM_NAME, WRITER_LOCK
+from coordinator.storage.sqlite import lock_file
+from coordinator.storage.storage import Storage, read_version
+from coordinator.storage.tables import VERSION, metadata
+from tests.stage.desk import Desk, refuses
+
+pytestmark = pytest.mark.slow
+TO_VERSION_1 = (
+    "CREATE TABLE kept AS SELECT entries, checkpoint, snapshot FROM head",
+    "DROP TABLE head",
+    (
+        "CREATE TABLE head (size BIGINT NOT NULL, checkpoint {bytes} NOT NULL, snapshot {bytes} NOT NULL, "
+        "CONSTRAINT head_key PRIMARY KEY (size))"
+    ),
+    "INSERT INTO head SELECT * FROM kept",
+    "DROP TABLE kept",
+    "UPDATE identity SET version = 1",
+)
+
+
+def execute(database: str, *statements: str) -> None:
+    with closing(Engines(database)) as engines, engines.writing() as connection:
+        for statement in statements:
+            connection.exec_driver_sql(statement.format(bytes="BYTEA" if engines.postgresql else "BLOB"))
+
+
+def rows_of(database: str) -> dict[str, set[tuple[object, ...]]]:
+    with closing(Engines(database)) as engines, engines.reading() as connection:
+        queries = {name: f"SELECT * FROM {name}" for name in inspect(connection).get_table_names()}  # noqa: S608
+        return {name: {*map(tuple, connection.exec_driver_sql(each))} for name, each in queries.items()}
+
+
+def head_of(database: str) -> Head | None:
+    with closing(Storage(database, "acme")) as storage, storage.reading() as transaction:
+        return load_head(transaction)
+
+
+@pytest.fixture
+def older(desk: Desk) -> str:
+    desk.release()
+    desk.stop()
+    execute(desk.database, *TO_VERSION_1)
+    return desk.database
+
+
+def test_an_interrupted_upgrade_changes_nothing_and_the_next_gives_the_tables_of_a_new_database(
+    desk: Desk, older: str, tmp_path: Path
+) -> None:
+    before = rows_of(older)
+    with closing(Engines(older)) as engines:
+        real = engines.url
+
+    def interrupt(connection: Connection, _: object, statement: str, *__: object) -> None:
+        if connection.engine.url == real and statement.startswith("UPDATE identity SET version"):
+            raise KeyboardInterrupt
+
+    event.listen(Engine, "after_cursor_execute", interrupt)
+    try:
+        with pytest.raises(KeyboardInterrupt):
+            upgrade_database(older, "acme", tmp_path)
+    finally:
+        event.remove(Engine, "after_cursor_execute", interrupt)
+    assert rows_of(older) == before
+    with refuses("coordinator.database_older"):
+        Storage(older, "acme")
+
+    upgrade_database(older, "acme", tmp_path)
+    assert {name for name, rows in rows_of(older).items() if rows != before[name]} == {"head", "identity"}
+    with closing(Engines(older)) as engines, engines.reading() as connection:
+        assert compare_metadata(MigrationContext.configure(connection), metadata) == []
+        assert inspect(connection).get_pk_constraint("head")["constrained_columns"] == ["one"]
+    (backup,) = tmp_path.glob("*backup*")
+    assert rows_of(str(backup)) == before | {"identity": {(1, 1, "acme", "")}}
+    desk.restart()
+    desk.release("2.0")
+
+
+def test_an_older_database_is_backed_up_as_it_is_and_restored_as_this_version(
+    older: str, tmp_path: Path
+) -> None:
+    head = write_backup(older, tmp_path / "backup", "acme")
+    kept = (tmp_path / "backup").read_bytes()
+    assert read_version(older, "acme") == 1
+    restore_backup(older, tmp_path / "backup", "acme")
+    assert head is not None
+    assert (head_of(older), (tmp_path / "backup").read_bytes()) == (head, kept)
+
+
+def test_nothing_is_upgraded_without_a_backup_or_for_another_organisation(older: str, tmp_path: Path) -> None:
+    with refuses("coordinator.other_organisation"):
+        upgrade_database(older, "zebra", tmp_path)
+    with refuses("backup.unusable"):
+        upgrade_database(older, "acme", tmp_path / "missing")
+    execute(older, "DELETE FROM labels")
+    with refuses("coordinator.incomplete"):
+        upgrade_database(older, "acme", tmp_path)
+    assert (read_version(older, "acme"), [*tmp_path.glob("*backup*")]) == (1, [])
+
+
+def test_nothing_is_upgraded_beneath_an_older_coordinator_or_standby(older: str, tmp_path: Path) -> None:
+    with closing(Engines(older)) as engines:
+        if engines.file is not None:
+            with os.fdopen(lock_file(engines.file)), refuses("coordinator.running"):
+                upgrade_database(older, "acme", tmp_path)
+        else:
+            standby = func.set_config("application_name", f"{PROGRAM_NAME}two", True)
+            for sign in (func.pg_advisory_xact_lock(WRITER_LOCK), standby):
+                with engines.reading() as connection, refuses("coordinator.running"):
+                    connection.execute(select(sign))
+                    upgrade_database(older, "acme", tmp_path)
+    assert (read_version(older, "acme"), [*tmp_path.glob("*backup*")]) == (1, [])
+
+
+def test_a_process_that_slept_through_an_upgrade_neither_reads_nor_writes(
+    database_url: str, tmp_path: Path
+) -> None:
+    with closing(Storage(database_url, "acme", create=True)) as storage:
+        execute(database_url, f"UPDATE identity SET version = {VERSION + 1}")  # noqa: S608
+        for begin in (storage.reading, storage.writing):
+            with refuses("coordinator.database_format"), begin():
+                pass
+    with refuses("coordinator.database_format"):
+        upgrade_database(database_url, "acme", tmp_path)
