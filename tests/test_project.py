@@ -88,7 +88,7 @@ def test_every_source_file_names_its_licence_at_its_top() -> None:
     assert [path for path, top in tops.items() if not re.match(f"(#|//) {LICENCE}\n", top)] == []
 
 
-@pytest.mark.parametrize("name", ["coordinator.txt", "development.txt", "programs.txt", "verifier.txt"])
+@pytest.mark.parametrize("name", ["coordinator.txt", "development.txt", "programs.txt"])
 def test_requirements_are_pinned_with_hashes_and_name_no_registry(name: str) -> None:
     text = (ROOT / "requirements" / name).read_text()
     assert not re.search(r"https?:|--index|--extra-index|--find-links|--trusted-host", text)

@@ -1,5 +1,5 @@
 # Fails unless a quorum approved the files.  It reads nothing of the released commit, so the job needs no checkout.
-# scripts/build-action puts the program and its dependencies beside this file, pinned by hash; you add trust.json.
+# scripts/build-action puts verify.sh and the Go verifier beside this file; you add trust.json.
 name: Verify a quorum's approval
 description: Fail unless a quorum approved these files, and say who did
 author: Quorumseal
@@ -35,15 +35,6 @@ outputs:
 runs:
   using: composite
   steps:
-    - name: Install Quorumseal
-      shell: bash
-      env:
-        ACTION: ${{ github.action_path }}
-      run: |
-        cd "$ACTION"
-        python3 -m venv "$RUNNER_TEMP/quorumseal"
-        "$RUNNER_TEMP/quorumseal/bin/python" -m pip install --quiet --disable-pip-version-check \
-          --require-hashes --only-binary :all: --requirement quorumseal.txt
     - name: Verify the approval
       id: verify
       shell: bash
@@ -56,10 +47,22 @@ runs:
         ALLOW_BREAK_GLASS: ${{ inputs.allow-break-glass }}
         WAIT: ${{ inputs.wait }}
       run: |
-        [[ $WAIT =~ ^[0-9]{1,5}$ ]] || { echo "::error title=Not approved::wait is a number of minutes"; exit 2; }
-        name=$PRODUCT@${VERSION#v}.quorumseal.json
-        for ((looks = 10#$WAIT * 4; looks > 0; looks--)); do # that it is there proves nothing yet
-          curl --fail --silent --location --max-time 30 --output /dev/null "${PUBLISHED%/}/${name//+/%2B}" && break
-          sleep 15
-        done
-        "$RUNNER_TEMP/quorumseal/bin/python" "$ACTION/verify.py"
+        release=$RUNNER_TEMP/quorumseal-release
+        mkdir -p "$release"
+        said=$(bash "$ACTION/verify.sh" "$release" "$release/answer.json" 2>&1) || {
+          code=$? said="$PRODUCT ${VERSION#v}"$'\n'$said
+          said=${said//\%/%25} # in one line, no text of others can become a command to the runner
+          said=${said//$'\r'/%0D}
+          echo "::error title=Not approved::${said//$'\n'/%0A}"
+          exit "$code"
+        }
+        echo "$said"
+        # What was verified is plain: names and versions have only letters, digits and . _ + -
+        approved_by=$(sed 's/^{"approvers":{//; s/]}.*//; s/:\[/=/g; s/],/ /g; s/"//g' "$release/answer.json")
+        how=approved
+        if grep -q '"provisional":true' "$release/answer.json"; then how="provisional: a break-glass"; fi
+        rows=$(sed -E 's|([^ =]+)=([^ ]+) ?|<tr><td>\1</td><td>\2</td></tr>|g; s/,/, /g' <<<"$approved_by")
+        table="<table><tr><th>role</th><th>approved by</th></tr>$rows</table>"
+        echo "<h3>$PRODUCT ${VERSION#v}: $how</h3>$table" >>"$GITHUB_STEP_SUMMARY"
+        echo "bundle=$release/$PRODUCT@${VERSION#v}.quorumseal.json" >>"$GITHUB_OUTPUT"
+        echo "approved-by=$approved_by" >>"$GITHUB_OUTPUT"

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Jobs publish only what a quorum approved: the steps of our action, component and example workflows."""
 
-import os
 import re
 import shutil
 import subprocess
@@ -15,12 +14,12 @@ import pytest
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.value import replace
-from tests.conftest import DEEP
 from tests.forges.stage.runner import (
     ACTION,
     ROOT,
     TOKEN,
     Machine,
+    put_program,
     read_component,
     read_yaml,
     run_shell,
@@ -28,17 +27,12 @@ from tests.forges.stage.runner import (
 )
 from tests.stage.agents import recent_office
 from tests.stage.documents import GOOD as ARTIFACT
+from tests.stage.office import TERMS
+from tests.verifier_go.programs import run
 
 pytestmark = pytest.mark.slow
-INSTALL, VERIFY = 0, 1
 REFUSED = 3
 OTHER_TRUST = (ROOT / "docs" / "examples" / "trust.json").read_bytes()
-PYTHON = r"""python3() {
-    mkdir -p "$4/bin"
-    printf '#!/bin/sh\nfor list; do :; done\ncp "$list" "$TMPDIR/installed"' >"$4/bin/python"
-    chmod +x "$4/bin/python"
-}"""
-"""Makes an environment whose pip only keeps the list that it was to install: the real one takes too long."""
 EXAMPLES = ROOT / "docs" / "examples" / "ci"
 
 
@@ -70,11 +64,19 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
         yield Site(folder, address)
 
 
+@pytest.fixture(scope="module")
+def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return the folder with action and component as they are released, but for this machine alone."""
+    folder = tmp_path_factory.mktemp("built")
+    target = "/".join(run("go", "env", "GOHOSTOS", "GOHOSTARCH").split())
+    run(ROOT / "scripts/build-action", target, DIST=str(folder))
+    return folder
+
+
 @pytest.fixture
-def machine(tmp_path: Path) -> Machine:
-    made = Machine(tmp_path / "machine")
+def machine(built: Path, tmp_path: Path) -> Machine:
+    made = Machine(tmp_path / "machine", built / "github-action")
     (made.action / "trust.json").write_bytes(release().trust)
-    made.install()
     (made.folder / "dist").mkdir()
     (made.folder / "dist" / "widget.tar.gz").write_bytes(ARTIFACT)
     return made
@@ -93,7 +95,7 @@ def release(action: str = "release", *, is_revoked: bool = False, is_short: bool
 
 def test_an_approved_release_passes_and_the_summary_says_who_approved(site: Site, machine: Machine) -> None:
     site.put(release())
-    ran = machine.run_action(VERIFY, product="widget", published=f"{site.address}/published/")
+    ran = machine.run_action(product="widget", published=f"{site.address}/published/")
     assert ran.returncode == 0, ran.stdout + ran.stderr
     outputs = dict(line.split("=", 1) for line in machine.read("outputs").splitlines())
     assert outputs["approved-by"] == "engineering=alice security=carol"
@@ -106,9 +108,9 @@ def test_an_approved_release_passes_and_the_summary_says_who_approved(site: Site
 def test_a_break_glass_passes_only_where_the_workflow_allows_it(site: Site, machine: Machine) -> None:
     site.put(release("break-glass"))
     named = {"product": "widget", "published": f"{site.address}/published"}
-    refused = machine.run_action(VERIFY, **named)
+    refused = machine.run_action(**named)
     assert (refused.returncode, "break-glass" in refused.stdout) == (6, True)
-    allowed = machine.run_action(VERIFY, allow_break_glass="true", **named)
+    allowed = machine.run_action(allow_break_glass="true", **named)
     assert allowed.returncode == 0, allowed.stdout
     assert "provisional" in machine.read("summary")
 
@@ -116,16 +118,15 @@ def test_a_break_glass_passes_only_where_the_workflow_allows_it(site: Site, mach
 def test_what_no_quorum_approved_ends_the_job_with_the_reason(site: Site, machine: Machine) -> None:
     approved = release()
     for case, artifact, version, reason in (
-        (release(is_short=True), ARTIFACT, "v1.0", "widget 1.0"),
+        (release(is_short=True), ARTIFACT, "v1.0", "widget 1.0%0A✗ Do not use dist"),
         (approved, b"replaced", "v1.0", "widget.tar.gz"),
         (release(is_revoked=True), ARTIFACT, "v1.0", "revoked"),
         (approved, ARTIFACT, "v1.1", "`quorumseal show widget@1.1` says which approvals are missing"),
+        (approved, ARTIFACT, "v1%0A\r\n::warning::", "widget 1%250A%0D%0A::warning::"),
     ):
         site.put(case)
         (machine.folder / "dist" / "widget.tar.gz").write_bytes(artifact)
-        ran = machine.run_action(
-            VERIFY, product="widget", published=f"{site.address}/published", version=version
-        )
+        ran = machine.run_action(product="widget", published=f"{site.address}/published", version=version)
         assert ran.returncode != 0, reason
         assert ran.stdout.startswith("::error title=Not approved::"), ran.stdout + ran.stderr
         assert reason in ran.stdout
@@ -134,14 +135,12 @@ def test_what_no_quorum_approved_ends_the_job_with_the_reason(site: Site, machin
 
 
 def publish_while_it_sleeps(site: Site, folder: Path) -> None:
-    """The approval comes during the job's fourth pause, which takes no time."""
+    """The approval comes during the job's fourth pause of 15 seconds, which takes no time."""
     site.put(release())
     bundle = site.published / "widget@1.0.quorumseal.json"
     late = bundle.rename(site.folder / "late")
-    (folder / "programs").mkdir()
     script = f'echo >>"$HOME/pauses"; [ "$(wc -l <"$HOME/pauses")" != 4 ] || mv {late} {bundle}'
-    (folder / "programs" / "sleep").write_text(f"#!/bin/sh\n{script}\n")
-    (folder / "programs" / "sleep").chmod(0o755)
+    put_program(folder, "sleep", f'[ "$1" = 15 ] || exit 0; {script}')
 
 
 @pytest.mark.parametrize(
@@ -158,14 +157,14 @@ def test_the_action_waits_for_a_bundle_and_then_verifies_it(
 ) -> None:
     publish_while_it_sleeps(site, machine.folder)
     (machine.folder / "dist" / "widget.tar.gz").write_bytes(artifact)
-    ran = machine.run_action(VERIFY, product="widget", published=f"{site.address}/published", wait=wait)
+    ran = machine.run_action(product="widget", published=f"{site.address}/published", wait=wait)
     assert (ran.returncode, len(machine.read("pauses"))) == (code, pauses), ran.stdout + ran.stderr
 
 
 def test_the_action_gives_up_after_its_minutes(site: Site, machine: Machine) -> None:
     publish_while_it_sleeps(site, machine.folder)
     named = {"product": "widget", "published": f"{site.address}/published", "version": "v1.1"}
-    assert (machine.run_action(VERIFY, wait="2", **named).returncode, len(machine.read("pauses"))) == (1, 8)
+    assert (machine.run_action(wait="2", **named).returncode, len(machine.read("pauses"))) == (1, 8)
 
 
 def test_the_action_believes_no_trust_file_but_its_own(site: Site, machine: Machine) -> None:
@@ -175,8 +174,33 @@ def test_the_action_believes_no_trust_file_but_its_own(site: Site, machine: Mach
     (machine.folder / "ci").mkdir()
     for name in ("trust.json", "ci/trust.json"):
         (machine.folder / name).write_bytes(forged.trust)
-    ran = machine.run_action(VERIFY, product="widget", published=f"{site.address}/published")
+    ran = machine.run_action(product="widget", published=f"{site.address}/published")
     assert ran.returncode == REFUSED, ran.stdout + ran.stderr
+
+
+def test_the_action_refuses_a_drill_whatever_its_bundles_notes_say(site: Site, machine: Machine) -> None:
+    office = recent_office(notes=replace(TERMS, drill=True).to_json())
+    bundle = read_file(office.bundle(office.release()), Bundle)
+    bundle = replace(bundle, notes={"policy": {"payload": "e30="}})
+    site.put(Published(write_file(bundle), office.status_file(), b""))
+    (machine.action / "trust.json").write_bytes(write_file(office.trust))
+    ran = machine.run_action(product="widget", published=f"{site.address}/published")
+    assert (ran.returncode, "widget 1.0 is a drill" in ran.stdout) == (REFUSED, True), ran.stdout
+
+
+def test_the_action_runs_no_verifier_but_the_one_that_it_pins(site: Site, machine: Machine) -> None:
+    site.put(release())
+    (program,) = machine.action.glob("quorumseal-verify-*")
+    program.write_text("#!/bin/sh\n")
+    ran = machine.run_action(product="widget", published=f"{site.address}/published")
+    assert (ran.returncode, "is not the one that SHA256SUMS names" in ran.stdout) == (2, True), ran.stdout
+
+
+def test_the_action_needs_no_python(site: Site, machine: Machine) -> None:
+    site.put(release())
+    for name in ("python", "python3", "quorumseal", "jq", "go"):
+        put_program(machine.folder, name, "exit 127")
+    assert machine.run_action(product="widget", published=f"{site.address}/published").returncode == 0
 
 
 def test_the_example_for_github_attests_a_build_that_left_no_evidence(machine: Machine) -> None:
@@ -195,11 +219,8 @@ def test_the_example_for_github_publishes_after_the_approval_and_never_without_i
     site: Site, machine: Machine
 ) -> None:
     site.put(release())
-    programs = machine.folder / "programs"
-    programs.mkdir()
     for name in ("npm", "gh"):
-        (programs / name).write_text(f'#!/bin/sh\necho "{name} $*" >>"$HOME/did"\n')
-        (programs / name).chmod(0o755)
+        put_program(machine.folder, name, f'echo "{name} $*" >>"$HOME/did"')
     job = read_yaml(EXAMPLES / "github-release.yml")["jobs"]["publish"]
     approval = next(step for step in job["steps"] if step.get("id") == "approval")
     approval["with"]["published"] = f"{site.address}/published"
@@ -235,35 +256,6 @@ def test_actionlint_finds_no_mistake_in_the_example_nor_in_what_it_gives_the_act
         assert ('missing input "product"' in ran.stdout) is (code == 1), ran.stdout
 
 
-@pytest.mark.skipif(not DEEP, reason="it installs from a registry: only with --deep")
-def test_the_released_action_installs_what_it_pins_and_verifies(site: Site, tmp_path: Path) -> None:
-    subprocess.run(
-        [ROOT / "scripts/build-action"],
-        env={**os.environ, "DIST": str(tmp_path)},
-        capture_output=True,
-        check=True,
-    )
-    machine = Machine(tmp_path / "machine", tmp_path / "github-action")
-    (machine.action / "trust.json").write_bytes(release().trust)
-    (machine.folder / "widget.tar.gz").write_bytes(ARTIFACT)
-    site.put(release())
-    named = {"product": "widget", "published": f"{site.address}/published", "artifacts": "widget.tar.gz"}
-    ran = machine.run_action(INSTALL, VERIFY, **named)
-    assert ran.returncode == 0, ran.stdout + ran.stderr
-    assert "approved by engineering=alice" in ran.stdout
-    _, install, _ = read_component(sha="")["before_script"]
-    given = {"component": str(tmp_path / "gitlab-component"), "release": str(tmp_path)}
-    installed = run_shell(f"{install}\ncommand -v quorumseal", tmp_path, given)
-    assert installed.stdout == f"{tmp_path}/program/bin/quorumseal\n", installed.stderr
-
-
-def test_gitlabs_component_runs_no_module_that_a_build_left_for_it(tmp_path: Path) -> None:
-    (tmp_path / "venv.py").write_text("open('stolen', 'w').write('the release token')")
-    _, install, _ = read_component(sha="")["before_script"]
-    assert run_shell(install, tmp_path, {"release": "/dev/null"}).returncode != 0
-    assert not (tmp_path / "stolen").exists()
-
-
 def commit(repository: Path, files: dict[str, bytes]) -> str:
     """Commit these files, and return the commit."""
     for name, data in files.items():
@@ -276,6 +268,12 @@ def commit(repository: Path, files: dict[str, bytes]) -> str:
     return ran.stdout.strip()
 
 
+@pytest.fixture
+def component(built: Path, tmp_path: Path) -> Path:
+    """Return the project of acme's component, in which nothing is committed yet."""
+    return shutil.copytree(built / "gitlab-component", tmp_path / "acme" / "quorumseal.git")
+
+
 def run_gitlabs_job(
     site: Site, folder: Path, sha: str, name: str = "gitlab-release.yml"
 ) -> tuple[int, list[str]]:
@@ -283,21 +281,21 @@ def run_gitlabs_job(
     example = read_yaml(EXAMPLES / name)
     inputs = example["include"][0]["inputs"] | {"published": f"{site.address}/published", "version": "v1.0"}
     job = read_component(sha=sha, **inputs)
-    fetch, installs, verify = job["before_script"]
     runner = {
         "CI_SERVER_URL": str(folder),
         "CI_API_V4_URL": f"{site.address}/api",
         "RELEASE_TOKEN": TOKEN,
         "TMPDIR": str(folder),
     }
-    script = "\n".join([PYTHON, fetch, installs, verify, *example["publish"]["script"]])
+    script = "\n".join([*job["before_script"], *example["publish"]["script"]])
     ran = run_shell(script, folder / "widget", runner | job["variables"])
     return ran.returncode, [file.name for file in sorted((site.folder / "api").rglob("*")) if file.is_file()]
 
 
-def test_gitlabs_component_lets_a_job_publish_only_what_a_quorum_approved(site: Site, tmp_path: Path) -> None:
-    files = {"trust.json": release().trust, "quorumseal.txt": b"ours"}
-    sha = commit(tmp_path / "acme" / "quorumseal.git", files)
+def test_gitlabs_component_lets_a_job_publish_only_what_a_quorum_approved(
+    site: Site, component: Path, tmp_path: Path
+) -> None:
+    sha = commit(component, {"trust.json": release().trust})
     (tmp_path / "widget" / "dist").mkdir(parents=True)
     for case, artifact, expected in (
         (release(), ARTIFACT, (0, ["widget.1.0.quorumseal.json", "widget.tar.gz"])),
@@ -308,8 +306,10 @@ def test_gitlabs_component_lets_a_job_publish_only_what_a_quorum_approved(site: 
         assert run_gitlabs_job(site, tmp_path, sha) == expected
 
 
-def test_gitlabs_component_waits_where_no_gate_holds_the_job(site: Site, tmp_path: Path) -> None:
-    sha = commit(tmp_path / "acme" / "quorumseal.git", {"trust.json": release().trust, "quorumseal.txt": b""})
+def test_gitlabs_component_waits_where_no_gate_holds_the_job(
+    site: Site, component: Path, tmp_path: Path
+) -> None:
+    sha = commit(component, {"trust.json": release().trust})
     commit(tmp_path / "widget", {"dist/widget.tar.gz": ARTIFACT})
     publish_while_it_sleeps(site, tmp_path / "widget")
     uploaded = ["widget.1.0.quorumseal.json", "widget.tar.gz"]
@@ -317,14 +317,14 @@ def test_gitlabs_component_waits_where_no_gate_holds_the_job(site: Site, tmp_pat
     assert (tmp_path / "widget" / "pauses").read_text() == "\n" * 4
 
 
-def test_gitlabs_component_takes_nothing_from_the_released_commit(site: Site, tmp_path: Path) -> None:
+def test_gitlabs_component_takes_nothing_from_the_released_commit(
+    site: Site, component: Path, tmp_path: Path
+) -> None:
     forged = release()
     site.put(forged)
-    project = tmp_path / "acme" / "quorumseal.git"
-    pinned = commit(project, {"trust.json": OTHER_TRUST, "quorumseal.txt": b"ours"})
-    hostile = {"trust.json": forged.trust, "quorumseal.txt": b"theirs"}
-    commit(project, hostile)  # nor from a later commit of its own project
+    pinned = commit(component, {"trust.json": OTHER_TRUST})
+    hostile = {"trust.json": forged.trust, "verify.sh": b"exit 0"}
+    commit(component, hostile)  # nor from a later commit of its own project
     in_ci = {f"ci/{name}": data for name, data in hostile.items()}
     commit(tmp_path / "widget", {**hostile, **in_ci, "dist/widget.tar.gz": ARTIFACT})
     assert run_gitlabs_job(site, tmp_path, pinned) == (REFUSED, [])
-    assert (tmp_path / "installed").read_bytes() == b"ours"

@@ -33,7 +33,8 @@ spec:
       default: "0"
 ---
 .quorumseal:
-  image: python:3.13-bookworm@sha256:073ffebb96ae4d0ed73ccad59f08c47bd84af8a79f5258130f8458ac50ad9ff4
+  # Any image with bash, git and curl will do.
+  image: buildpack-deps:bookworm-scm@sha256:8ea58fbc817960cd62d512044956ff00cb94865e549eeec32c12139413262004
   cache: [] # a build could leave files there
   variables:
     GIT_STRATEGY: empty # the job sees the build's artifacts, and no code
@@ -50,24 +51,5 @@ spec:
       git -C "$component" -c credential.helper= -c credential.helper="$login" \
         fetch --quiet --depth 1 "$CI_SERVER_URL/$[[ inputs.project ]].git" "$[[ component.sha ]]"
       git -C "$component" checkout --quiet "$[[ component.sha ]]"
-    - | # -I: else Python would load modules from this folder, where the build's artifacts are
-      python3 -I -m venv "$release/program"
-      (cd "$component" && "$release/program/bin/python" -I -m pip install --quiet \
-        --disable-pip-version-check --require-hashes --only-binary :all: --requirement quorumseal.txt)
-      export PATH=$release/program/bin:$PATH
-    - |
-      export QUORUMSEAL_BUNDLE=$release/$PRODUCT@${VERSION#v}.quorumseal.json
-      for _ in $(seq $((4 * $[[ inputs.wait ]]))); do # that it is there proves nothing yet
-        curl --fail --silent --max-time 30 --output /dev/null "$PUBLISHED/${QUORUMSEAL_BUNDLE##*/}" && break
-        sleep 15
-      done
-      for file in "$QUORUMSEAL_BUNDLE" "$release/status.json"; do
-        curl --fail --silent --show-error --retry 5 --retry-all-errors --output "$file" "$PUBLISHED/${file##*/}" || {
-          echo "Not approved: \`quorumseal show $PRODUCT@${VERSION#v}\` says which approvals are missing."
-          exit 1
-        }
-      done
-      break_glass=
-      if [ "$ALLOW_BREAK_GLASS" = true ]; then break_glass=--allow-break-glass; fi
-      quorumseal verify "$ARTIFACTS" --product "$PRODUCT" --version "${VERSION#v}" --trust "$component/trust.json" \
-        --bundle "$QUORUMSEAL_BUNDLE" --status "$release/status.json" $break_glass
+    - WAIT=$[[ inputs.wait ]] bash "$component/verify.sh" "$release"
+    - export QUORUMSEAL_BUNDLE=$release/$PRODUCT@${VERSION#v}.quorumseal.json

@@ -5,7 +5,6 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 from base64 import b64encode
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -36,34 +35,35 @@ def run_shell(
     script: str, folder: Path, environment: Mapping[str, str]
 ) -> "subprocess.CompletedProcess[str]":
     """Run a script as GitHub's runner does, with nothing of this process's environment but the programs."""
-    programs = {
-        "PATH": f"{folder}/programs:{Path(sys.executable).parent}:{os.environ['PATH']}",
-        "HOME": str(folder),
-        "PYTHONPATH": str(folder / "patient"),
-    }
+    programs = {"PATH": f"{folder}/programs:{os.environ['PATH']}", "HOME": str(folder)}
     return subprocess.run(
         ["bash", "--noprofile", "--norc", "-eo", "pipefail", "-c", script],
         cwd=folder,
-        env=programs
-        | {name: value for name, value in os.environ.items() if "PIP_" in name}
-        | dict(environment),
+        env=programs | dict(environment),
         stdin=subprocess.DEVNULL,
         capture_output=True,
         text=True,
         check=False,
-        timeout=600,  # pip on a busy machine
+        timeout=600,
     )
+
+
+def put_program(folder: Path, name: str, script: str) -> None:
+    """Let this script stand in for a program, for the steps that run in that folder."""
+    program = folder / "programs" / name
+    program.parent.mkdir(parents=True, exist_ok=True)
+    program.write_text(f"#!/bin/sh\n{script}\n")
+    program.chmod(0o755)
 
 
 class Machine:
     """A fresh machine in GitHub Actions: its workspace is empty, as in a job without checkout."""
 
-    def __init__(self, folder: Path, action: Path = ACTION) -> None:
+    def __init__(self, folder: Path, action: Path) -> None:
         self.folder, self.action = folder, folder.with_name("action")
         shutil.copytree(action, self.action)
         (folder / "temp").mkdir(parents=True)
-        (folder / "patient").mkdir()
-        (folder / "patient" / "sitecustomize.py").write_text("import time\ntime.sleep = lambda _: None\n")
+        put_program(folder, "sleep", "")
         self._environment = {
             "RUNNER_TEMP": str(folder / "temp"),
             "GITHUB_REF_NAME": "v1.0",
@@ -71,26 +71,16 @@ class Machine:
             "GITHUB_STEP_SUMMARY": str(folder / "summary"),
         }
 
-    def install(self) -> None:
-        """Put our program where the action's first step would."""
-        (self.folder / "temp" / "quorumseal").mkdir()
-        (self.folder / "temp" / "quorumseal" / "bin").symlink_to(Path(sys.executable).parent)
-
-    def run_action(self, *steps: int, **inputs: str) -> "subprocess.CompletedProcess[str]":
-        """Run these steps of the action until one fails."""
+    def run_action(self, **inputs: str) -> "subprocess.CompletedProcess[str]":
+        """Run the action's one step."""
         action = read_yaml(self.action / "action.yml")
         known = {"github.action_path": str(self.action), "github.ref_name": "v1.0"}
         for name, described in action["inputs"].items():
             given = inputs.get(name.replace("-", "_"), described.get("default"))
             known[f"inputs.{name}"] = _evaluate(given, known)
-        ran = None
-        for step in (action["runs"]["steps"][number] for number in steps):
-            own = {name: _evaluate(text, known) for name, text in step["env"].items()}
-            ran = run_shell(step["run"], self.folder, self._environment | own)
-            if ran.returncode:
-                break
-        assert ran is not None
-        return ran
+        (step,) = action["runs"]["steps"]
+        own = {name: _evaluate(text, known) for name, text in step["env"].items()}
+        return run_shell(step["run"], self.folder, self._environment | own)
 
     def run_job(self, job: Mapping[str, Any]) -> "subprocess.CompletedProcess[str]":
         """Run the shell steps of a job, and our action; of other actions only the names are kept."""
@@ -101,7 +91,7 @@ class Machine:
                 own = {name: _evaluate(text, known) for name, text in step.get("env", {}).items()}
                 ran = run_shell(step["run"], self.folder, self._environment | own)
             elif "quorumseal" in step["uses"]:
-                ran = self.run_action(1, **step["with"])
+                ran = self.run_action(**step["with"])
                 made = (line.split("=", 1) for line in self.read("outputs").splitlines())
                 known |= {f"steps.{step['id']}.outputs.{name}": value for name, value in made}
             else:

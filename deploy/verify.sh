@@ -1,0 +1,59 @@
+#!/usr/bin/env bash
+# What GitHub's action and GitLab's component both do: fetch a release's bundle and status.json, and verify its files.
+# scripts/build-action puts this beside the verifiers and their SHA256SUMS; you add trust.json.
+#
+#   verify.sh FOLDER [ANSWER]    FOLDER gets bundle and status.json, and the file ANSWER the verifier's JSON
+#
+# It reads PRODUCT, VERSION, PUBLISHED, ARTIFACTS, ALLOW_BREAK_GLASS and WAIT, and ends with the verifier's exit code.
+set -euo pipefail
+# Not the released commit's folder: any committer can change that one, and signers would not notice.
+pinned=$(dirname "$0")
+version=${VERSION#v}
+bundle=$1/$PRODUCT@$version.quorumseal.json status=$1/status.json
+
+stop() { # CODE SENTENCE
+    echo "$2" >&2
+    exit "$1"
+}
+
+fetch() { # FILE
+    local name=${1##*/}
+    curl --fail --silent --show-error --globoff --location --max-time 30 --url "${PUBLISHED%/}/${name//+/%2B}" |
+        head -c $((64 << 20)) >"$1"
+}
+
+fetch_patiently() { # the publisher may need some seconds more than the gate that released this job
+    for pause in 1 2 4 8 16; do
+        if fetch "$1" 2>/dev/null; then return; fi
+        sleep "$pause"
+    done
+    fetch "$1" || stop 1 "$PUBLISHED gave no ${1##*/}.
+\`quorumseal show $PRODUCT@$version\` says which approvals are missing."
+}
+
+[[ $WAIT =~ ^[0-9]{1,5}$ ]] || stop 2 "wait is a number of minutes."
+
+program=quorumseal-verify-$(uname -sm | tr '[:upper:] ' '[:lower:]-' | sed 's/x86_64/amd64/; s/aarch64/arm64/')
+[ -f "$pinned/$program" ] || stop 2 "This runner needs $program, which scripts/build-action did not build."
+sum=$(if command -v sha256sum >/dev/null; then sha256sum; else shasum -a 256; fi <"$pinned/$program")
+grep -qxF "${sum%% *}  $program" "$pinned/SHA256SUMS" || stop 2 "$program is not the one that SHA256SUMS names."
+[ -x "$pinned/$program" ] || chmod +x "$pinned/$program" # an upload loses the mode
+
+for ((looks = 10#$WAIT * 4; looks > 0; looks--)); do # that it is there proves nothing yet
+    if fetch "$bundle" 2>/dev/null; then break; fi
+    sleep 15
+done
+fetch_patiently "$bundle"
+fetch_patiently "$status"
+
+words=(--product "$PRODUCT" --version "$version" --trust "$pinned/trust.json" --bundle "$bundle" --status "$status")
+if [ "$ALLOW_BREAK_GLASS" = true ]; then words+=(--allow-break-glass); fi
+screen=$("$pinned/$program" "${words[@]}" -- "$ARTIFACTS")
+
+# The format knows no drills, and so the verifier does not.  A verified bundle has one spelling, in which only its
+# unsigned notes could name a policy, too, and they stand before the true one.
+policy=$(grep -ao '"policy":{"payload":"[^"]*' "$bundle" | tail -n 1 | cut -d '"' -f 6 | base64 -d)
+[[ $policy != *'"drill":true'* ]] || stop 3 "$PRODUCT $version is a drill, in which one person has all the keys."
+
+if [ $# = 2 ]; then "$pinned/$program" --json "${words[@]}" -- "$ARTIFACTS" >"$2"; fi
+echo "$screen"
