@@ -133,14 +133,16 @@ def test_every_relative_link_leads_to_a_file_and_heading_of_this_project() -> No
 
 
 @pytest.mark.slow
-def test_the_wheel_holds_all_of_our_packages_and_nothing_else(tmp_path: Path) -> None:
+def test_the_wheel_holds_all_of_our_packages_the_shells_files_and_nothing_else(tmp_path: Path) -> None:
     build = [sys.executable, "-m", "hatchling", "build", "--target", "wheel", "--directory", str(tmp_path)]
     subprocess.run(build, cwd=ROOT, check=True, capture_output=True)
     (built,) = tmp_path.glob("quorumseal-*.whl")
     with zipfile.ZipFile(built) as wheel:
         packed = {name for name in wheel.namelist() if not re.match(r"quorumseal-[^/]*\.dist-info/", name)}
     package = [path for path in files() if path.relative_to(ROOT).parts[0] in PACKAGES]
-    assert packed == {path.relative_to(ROOT).as_posix() for path in package}
+    shared = [path for path in files() if path.is_relative_to(ROOT / "deploy" / "share")]
+    places = {re.sub(r"^quorumseal-[^/]*\.data/data/", "deploy/", name) for name in packed}
+    assert places == {path.relative_to(ROOT).as_posix() for path in package + shared}
 
 
 def test_each_attack_of_the_threat_model_names_tests_that_exist() -> None:

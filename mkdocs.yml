@@ -1,0 +1,72 @@
+# The site, which scripts/site builds.  Paths are those of the project: see scripts/site_pages.py.
+site_name: Quorumseal
+hooks: [scripts/site_pages.py]
+use_directory_urls: false # so a link in HTML means what it means on a forge
+theme:
+  name: material
+  font: false # no page asks another server
+  icon: {logo: material/seal}
+  features: [content.code.copy, navigation.footer, search.highlight]
+  palette:
+    - {media: "(prefers-color-scheme: light)", scheme: default, primary: blue grey}
+    - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: blue grey}
+markdown_extensions:
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc:
+      permalink: true
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}} # as GitHub's
+validation:
+  absolute_links: warn
+  anchors: warn
+  unrecognized_links: warn
+
+nav:
+  - README.md
+  - docs/how-it-works.md
+  - docs/manuals/first-release.md
+  - Verify:
+      - docs/manuals/consumer.md
+      - The Go program: verifier_go/README.md
+      - docs/manuals/other-tools.md
+  - Release:
+      - docs/manuals/requester.md
+      - docs/manuals/evidence.md
+      - docs/manuals/images.md
+      - docs/manuals/ci.md
+      - docs/manuals/jobs.md
+  - Approve:
+      - docs/manuals/signer.md
+      - docs/manuals/phone.md
+      - docs/manuals/agent.md
+      - docs/manuals/shell.md
+  - Sign for other tools:
+      - docs/manuals/release-key.md
+      - docs/manuals/shared-key.md
+      - docs/manuals/key-services.md
+      - docs/manuals/native-signatures.md
+      - docs/manuals/shipping/windows.md
+      - docs/manuals/shipping/java.md
+      - docs/manuals/shipping/linux.md
+      - docs/manuals/shipping/helm.md
+      - docs/manuals/shipping/git.md
+      - docs/manuals/sigstore.md
+  - Govern and audit:
+      - docs/manuals/organisation.md
+      - docs/manuals/auditor.md
+      - docs/manuals/pages.md
+  - Run the server:
+      - docs/manuals/operator.md
+      - docs/manuals/deploying.md
+      - docs/manuals/notifications.md
+      - docs/manuals/timestamps.md
+      - docs/manuals/coordinator-gone.md
+  - Project:
+      - CHANGELOG.md
+      - SECURITY.md
+      - CONTRIBUTING.md
+      - docs/adr/README.md
+  - Reference: # the other pages of docs/ follow by themselves
+      - docs/vocabulary.md
+      - docs/specification.md
+      - conformance/README.md

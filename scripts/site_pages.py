@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Hooks for MkDocs: the site has the project's pages where a forge has them, and all to which they link."""
+
+import posixpath
+import re
+import subprocess
+from pathlib import Path
+from typing import Final
+from urllib.parse import unquote
+
+from mkdocs.config.defaults import MkDocsConfig
+from mkdocs.structure.files import File, Files, InclusionLevel
+
+ROOT: Final = Path(__file__).resolve().parents[1]
+_PICTURES: Final = (".png", ".svg")
+_CODE_OR_LINK: Final = re.compile(r"(?ms)^ *```.*?^ *```|`[^`\n]*`|\]\((?![a-z]+:)([^)\s#]+)[^)\s]*\)")
+_UNSEARCHED: Final = "---\nsearch:\n  exclude: true\n---\n"
+
+
+def on_files(files: Files, config: MkDocsConfig) -> Files:
+    """Keep the theme's files, and replace those of ``docs_dir``: pages lie outside it, too."""
+    listing = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
+    listed = subprocess.check_output(listing, cwd=ROOT, text=True).split("\0")
+    names = sorted(name for name in listed if (ROOT / name).is_file())
+    shown: dict[str, str] = {}
+    pages = {name: _lead_to_pages(name, shown) for name in names if name.endswith(".md")}
+    unlisted = [name for name in pages if repr(name) not in str(config["nav"]) and "/adr/" not in name]
+    config["nav"][-1]["Reference"] += [name for name in unlisted if name.startswith("docs/")]
+    kept = [each for each in files if each.src_dir != config.docs_dir]
+    for name, text in (shown | pages).items():
+        kept.append(File.generated(config, name, content=text, inclusion=InclusionLevel.NOT_IN_NAV))
+    pictures = (name for name in names if name.startswith("docs/") and name.endswith(_PICTURES))
+    return Files([*kept, *(File.generated(config, each, abs_src_path=str(ROOT / each)) for each in pictures)])
+
+
+def _lead_to_pages(page: str, shown: dict[str, str]) -> str:
+    """Return a page's text.  A forge shows any file or folder; here each that is linked gets a page."""
+
+    def lead(found: re.Match[str]) -> str:
+        if found[1] is None or found[1].endswith((".md", *_PICTURES)):
+            return found[0]
+        name = posixpath.normpath(posixpath.join(posixpath.dirname(page), unquote(found[1])))
+        if (ROOT / name).is_dir():
+            shown[f"{name}/README.md"] = _show_folder(name)
+            return f"]({found[1].rstrip('/')}/README.md)"
+        if not (ROOT / name).is_file():
+            return found[0]  # MkDocs says where
+        text, language = (ROOT / name).read_text(errors="replace"), Path(name).suffix[1:] or "text"
+        shown[f"{name}.md"] = f"{_UNSEARCHED}# `{name}`\n\n`````{language}\n{text}\n`````\n"
+        return f"]({found[1]}.md)"
+
+    return _CODE_OR_LINK.sub(lead, (ROOT / page).read_text())
+
+
+def _show_folder(name: str) -> str:
+    inside = sorted(each.name for each in (ROOT / name).iterdir() if each.name != "__pycache__")
+    items = (f"* [{each}]({each})\n" if each.endswith(".md") else f"* `{each}`\n" for each in inside)
+    return f"{_UNSEARCHED}# `{name}/`\n\n{''.join(items)}"

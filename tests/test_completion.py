@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a tab offers in bash.  ``scripts/generate --check`` holds all shells' files against the commands."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+COMPLETION = Path(__file__).parents[1] / "deploy/share/bash-completion/completions/quorumseal"
+
+
+@pytest.mark.parametrize(
+    ("typed", "offered"),
+    [
+        ("ver", "verify"),
+        ("key ", "rotate block"),
+        ("verify widget.tar.gz --tr", "--trust"),
+        ("export policy ky", "kyverno"),
+        ("verify --trust ", ""),  # so bash offers files
+        ("coordinator init --dri", ""),  # the help hides it, too
+    ],
+)
+def test_a_tab_offers_what_may_follow(typed: str, offered: str) -> None:
+    script = 'source "$0"; COMP_WORDS=(quorumseal "$@") COMP_CWORD=$#; _quorumseal; echo "${COMPREPLY[*]}"'
+    words = ["bash", "-c", script, str(COMPLETION), *typed.split(" ")]
+    assert subprocess.check_output(words, text=True) == f"{offered}\n"
