@@ -7,9 +7,7 @@ theme:
   font: false # no page asks another server
   icon: {logo: material/seal}
   features: [content.code.copy, navigation.footer, search.highlight]
-  palette:
-    - {media: "(prefers-color-scheme: light)", scheme: default, primary: blue grey}
-    - {media: "(prefers-color-scheme: dark)", scheme: slate, primary: blue grey}
+  palette: {primary: blue grey}
 markdown_extensions:
   - pymdownx.highlight
   - pymdownx.superfences
@@ -22,7 +20,7 @@ validation:
   unrecognized_links: warn
 
 nav:
-  - README.md
+  - Home: README.md
   - docs/how-it-works.md
   - docs/manuals/first-release.md
   - Verify:
