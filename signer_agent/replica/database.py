@@ -4,7 +4,7 @@
 import sqlite3
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from typing import Any, Final
 
 from quorumseal.cli.refusals import ExplainedError
@@ -13,7 +13,6 @@ from signer_agent.home.home import Home
 from signer_agent.replica.troubles import damaged
 
 _APPLICATION: Final = int.from_bytes(b"QSra")
-_VERSION: Final = 1
 _MAX_LOCK_SECONDS: Final = 120.0
 """Another process may be checking a whole log."""
 _LOCK_SLICE_SECONDS: Final = 0.25
@@ -28,6 +27,10 @@ _TABLES: Final = (
     "attachments (digest TEXT PRIMARY KEY, data BLOB NOT NULL)",
     "journal (digest TEXT PRIMARY KEY, envelope BLOB NOT NULL)",
 )
+_MIGRATIONS: Final = (
+    [*(f"CREATE TABLE {each}" for each in _TABLES), f"PRAGMA application_id = {_APPLICATION}"],
+)
+"""The statements that lead to version 1, 2, …  Add to them, and change none: the journal is nowhere else."""
 
 
 class ReplicaFile:
@@ -69,6 +72,7 @@ class ReplicaFile:
     def writing(self) -> Iterator[None]:
         """Hold the lock.  At the end all is on the disk, or nothing has changed."""
         with self._transaction("BEGIN IMMEDIATE"):
+            self._read_version()  # a service may still run when a newer command has upgraded the file
             yield
 
     @contextmanager
@@ -93,17 +97,43 @@ class ReplicaFile:
         self.run(f"PRAGMA journal_size_limit = {4 << 20}")
         if self._is_blank():
             self.run("PRAGMA journal_mode = WAL")
-            with self.writing():
-                if self._is_blank():
-                    for table in _TABLES:
-                        self.run(f"CREATE TABLE {table}")
-                    self.run(f"PRAGMA application_id = {_APPLICATION}")
-                    self.run(f"PRAGMA user_version = {_VERSION}")
-        if self.run("PRAGMA application_id") != [(_APPLICATION,)]:
+        elif self.run("PRAGMA application_id") != [(_APPLICATION,)]:
             raise damaged(self.home)
-        if self.run("PRAGMA user_version") != [(_VERSION,)]:
-            reason = f"A newer Quorumseal has written {as_word(str(self.home.replica_file))}"
-            raise ExplainedError("home.format", reason, "Upgrade this one.")
+        if self._read_version() < len(_MIGRATIONS):
+            with self.writing():
+                self._migrate(self._read_version())  # again: another process may have been quicker
+
+    def _migrate(self, version: int) -> None:
+        if 0 < version < len(_MIGRATIONS):
+            self._back_up(version)
+        for statements in _MIGRATIONS[version:]:
+            for statement in statements:
+                self.run(statement)
+        self.run(f"PRAGMA user_version = {len(_MIGRATIONS)}")
+
+    def _back_up(self, version: int) -> None:
+        """By a second connection, since the first holds the lock."""
+        backup = self.home.folder / f"replica-version-{version}.backup"
+        try:
+            backup.touch(mode=0o600)
+            with (
+                closing(sqlite3.connect(self.home.replica_file)) as original,
+                closing(sqlite3.connect(backup)) as copy,
+            ):
+                original.backup(copy)
+        except (OSError, sqlite3.Error) as error:
+            raise self._cannot_write(error) from None
+
+    def _read_version(self) -> int:
+        ((version,),) = self.run("PRAGMA user_version")
+        if version > len(_MIGRATIONS):
+            raise ExplainedError(
+                "home.format",
+                f"A newer Quorumseal has written {as_word(str(self.home.replica_file))}",
+                "Install it here, too, in its checkout, and start your agent again:",
+                command="pipx install --force '.[agent,coordinator]'",
+            )
+        return int(version)
 
     def _is_blank(self) -> bool:
         return not self.run("SELECT 1 FROM sqlite_master LIMIT 1")

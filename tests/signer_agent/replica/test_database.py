@@ -76,3 +76,23 @@ def test_a_process_that_never_gives_up_the_lock_is_named(
     monkeypatch.setattr(database, "_MAX_LOCK_SECONDS", 0)
     with laptops.open("dan").replica.file.writing():
         assert code_of(lambda: laptops.synced("dan")) == "home.busy"
+
+
+def test_a_migration_follows_a_backup_is_whole_or_nothing_and_shuts_out_the_older_program(
+    laptops: Laptops, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """No release has changed the replica's tables yet, so the next version is made up."""
+    office, asked, released = laptops.office, laptops.office.ask(), database._MIGRATIONS
+    service, laptops.link.is_down = laptops.synced("dan"), True
+    assert code_of(lambda: service.send(rejection("dan", asked, office.now, ROLES), ()))
+    unsent = service.replica.file.run("SELECT * FROM journal")
+    with monkeypatch.context() as newer:
+        newer.setattr(database, "_MIGRATIONS", (*released, ["DROP TABLE journal", "broken off"]))
+        assert code_of(lambda: laptops.open("dan"))
+        newer.setattr(database, "_MIGRATIONS", (*released, ["ALTER TABLE journal RENAME TO unsent"]))
+        assert laptops.open("dan").replica.file.run("SELECT * FROM unsent") == unsent != []
+    assert code_of(service.replica.file.writing().__enter__) == "home.format"
+    backup = service.home.folder / "replica-version-1.backup"
+    assert backup.stat().st_mode & 0o077 == 0
+    with closing(sqlite3.connect(backup)) as copy:
+        assert copy.execute("SELECT * FROM journal").fetchall() == unsent
