@@ -24,6 +24,7 @@ MEASUREMENTS = {  # its options, the programs that it needs, and words of its la
     "shares": ("", "", "2 of 3 holders sign"),
     "signers": ("--only own_repositories", "", "5 passed, 0 FAILED, 0 NOT RUN"),  # the gate runs the others
     "tools": ("--only ^openssl", "openssl", "| refuses |"),
+    "upgrade": ("--help", "", "history."),  # a whole run needs an earlier commit, which a clone may lack
 }
 
 pytestmark = pytest.mark.slow

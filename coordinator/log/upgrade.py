@@ -31,6 +31,8 @@ def upgrade_database(database: str, organisation: str, backups: Path) -> None:
         backup = backups / f"{organisation}-version-{version}.backup"
         _log.info("the database is of version %d: it is backed up to %s, then upgraded", version, backup)
         # One name for all attempts: a service that fails and starts again must not fill the disk.
+        for draft in backups.glob(f".*{backup.name}.*.draft*"):
+            draft.unlink()
         write_backup(database, backup, organisation, replace=True)
         with engines.writing() as connection:
             migrate(connection)

@@ -2,6 +2,8 @@
 """An upgrade is whole or has not happened.  `scripts/measure upgrade` does it with the real older program."""
 
 import os
+import subprocess
+import sys
 from contextlib import closing
 from pathlib import Path
 
@@ -80,6 +82,7 @@ def test_an_interrupted_upgrade_changes_nothing_and_the_next_gives_the_tables_of
     with refuses("coordinator.database_older"):
         Storage(older, "acme")
 
+    (tmp_path / ".acme-version-1.backup.00.draft").touch()  # as a kill during the backup leaves it
     upgrade_database(older, "acme", tmp_path)
     assert {name for name, rows in rows_of(older).items() if rows != before[name]} == {"head", "identity"}
     with closing(Engines(older)) as engines, engines.reading() as connection:
@@ -137,3 +140,8 @@ def test_a_process_that_slept_through_an_upgrade_neither_reads_nor_writes(
                 pass
     with refuses("coordinator.database_format"):
         upgrade_database(database_url, "acme", tmp_path)
+
+
+def test_only_a_migration_loads_alembic() -> None:
+    program = "import sys, coordinator.server.coordinator; sys.exit('alembic' in sys.modules)"
+    subprocess.run([sys.executable, "-c", program], check=True)
