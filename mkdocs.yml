@@ -56,6 +56,7 @@ nav:
   - Run the server:
       - docs/manuals/operator.md
       - docs/manuals/deploying.md
+      - docs/manuals/upgrading.md
       - docs/manuals/notifications.md
       - docs/manuals/timestamps.md
       - docs/manuals/coordinator-gone.md
