@@ -110,6 +110,7 @@ def test_a_home_that_has_joined_moves_to_a_new_log_and_keeps_its_root(team: Team
     team.serve("next")
     assert "The old log ends" in team.run("alice", f"join {lines['alice']} --yes").text
     assert team.run("bob", f"join {lines['bob']} --yes --json").json["adopted"]
+    assert team.run("carol", f"join {lines['carol']} --new-key", ends=2).code == "usage.home"
     team.run("carol", f"join {lines['carol']}")
     team.release("1.1")
     assert team.run("alice", "policy show --trust").out == trust
