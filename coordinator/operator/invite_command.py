@@ -4,7 +4,6 @@
 import sys
 from argparse import ArgumentParser, Namespace
 from contextlib import closing
-from importlib import import_module
 from typing import Final
 
 from coordinator.membership.operations import withdraw
@@ -21,7 +20,7 @@ from coordinator.server.settings import (
 from coordinator.storage.storage import Storage
 from quorumseal.cli.options import read_name
 from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.cli.table import PASSKEY_INVITERS
+from quorumseal.cli.table import import_part
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
@@ -73,12 +72,10 @@ def _invite(
 
 
 def _invite_passkey(settings: CoordinatorSettings, storage: Storage, name: str, *, as_json: bool) -> None:
-    if not PASSKEY_INVITERS:
-        raise ExplainedError("usage.arguments", "No add-on for phones is installed", "Leave out --phone.")
     if check_database(settings, storage) is None:
         reason = f"{settings.organisation} is not founded yet, and founders need keys of their own"
         raise ExplainedError("usage.arguments", reason, "Invite phones after the founding.")
-    inviter = import_module(PASSKEY_INVITERS[0])
+    inviter = import_part("passkey inviter")
     page = inviter.read_page(settings.folder.settings_file)
     with storage.writing() as transaction:
         invitations = invite_all(transaction, settings, [name], page=page)

@@ -37,7 +37,7 @@ def require_known_tables(file: Path, known: Collection[str]) -> None:
     """Refuse a table that nobody reads: misspelt, it would leave its add-on off without a word."""
     for name, value in tomllib.loads(read_bytes(str(file), _MAX_SETTINGS_BYTES).decode()).items():
         if isinstance(value, dict) and name not in known:
-            reason = f"nothing reads the table [{visible(name)}] of {as_word(str(file))}"
+            reason = f"Nothing reads the table [{visible(name)}] of {as_word(str(file))}"
             raise ExplainedError(
                 "usage.settings", reason, f"Rename it, and restart. Known: {', '.join(known)}."
             )

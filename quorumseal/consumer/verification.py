@@ -5,13 +5,12 @@ import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime
-from importlib import import_module
 from typing import TypeAlias
 
 from quorumseal.artifacts.digests import find_files, hash_files
 from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import Exit, ExplainedError, exit_code_of
-from quorumseal.cli.table import COPY_VERIFIERS, IMAGE_VERIFIERS, TIMESTAMP_VERIFIERS
+from quorumseal.cli.table import import_part
 from quorumseal.consumer.bundles import check_bundle_name, find_bundles, find_copies
 from quorumseal.consumer.explanations import explaining
 from quorumseal.consumer.knowledge import Knowledge, add_status_beside, gather_knowledge
@@ -142,9 +141,7 @@ def verify_paths(paths: Sequence[str], trust: str, demands: Demands, progress: P
     with _leading(name_paths(paths)):
         known = add_status_beside(gather_knowledge(trust, demands.status, offline=demands.offline), beside)
         if demands.signed_copies:
-            if not COPY_VERIFIERS:
-                raise ExplainedError("usage.install", "This Quorumseal reads no copies", "Install all of it.")
-            copies: Verified = import_module(COPY_VERIFIERS[0]).judge_copies(
+            copies: Verified = import_part("copy verifier").judge_copies(
                 paths, named, known, demands, progress
             )
             return copies
@@ -167,10 +164,8 @@ def verify_image(address: str, trust: str, demands: Demands) -> Verified:
 
 
 def judge_image(address: str, known: Knowledge, demands: Demands) -> Verified:
-    if not IMAGE_VERIFIERS:
-        raise ExplainedError("usage.install", "This Quorumseal reads no images", "Install all of it.")
     try:
-        verified: Verified = import_module(IMAGE_VERIFIERS[0]).judge_image(address, known, demands)
+        verified: Verified = import_part("image verifier").judge_image(address, known, demands)
         return _with_timestamp(verified, demands)
     except ExplainedError as refusal:
         refusal.warnings += known.warnings
@@ -204,9 +199,7 @@ def judge(
 def _with_timestamp(verified: Verified, demands: Demands) -> Verified:
     if demands.require_timestamp is None:
         return verified
-    if not TIMESTAMP_VERIFIERS:
-        raise ExplainedError("usage.install", "This Quorumseal reads no timestamps", "Install all of it.")
-    at: datetime = import_module(TIMESTAMP_VERIFIERS[0]).open_timestamp(verified, demands.require_timestamp)
+    at: datetime = import_part("timestamp verifier").open_timestamp(verified, demands.require_timestamp)
     return replace(verified, timestamped_at=at)
 
 

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """People with a passkey call no coordinator, so an add-on invites them and carries what they sign.
 
-The module in ``PASSKEY_INVITERS`` has ``read_page(settings_file) -> str``, which returns the origin of their
+The part ``passkey inviter`` has ``read_page(settings_file) -> str``, which returns the origin of their
 page, and ``show_invitation(invitation, page, *, as_json)``.
 """
 

@@ -5,14 +5,13 @@ import re
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections import Counter
 from collections.abc import Sequence
-from importlib import import_module
 from typing import Final
 
 from quorumseal.artifacts.digests import hash_files
 from quorumseal.artifacts.finder import HashedFile
 from quorumseal.cli.options import read_name
 from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.cli.table import JOB_ASKERS
+from quorumseal.cli.table import import_part
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.policy import Action
 from quorumseal.rules.cases import Case, cases_of
@@ -113,15 +112,13 @@ def request_release(
 
 
 def _ask_as_job(arguments: Namespace) -> int:
-    if not JOB_ASKERS:
-        raise ExplainedError("usage.install", "No add-on for jobs is installed", "Install all of Quorumseal.")
     has_more = any(getattr(arguments, each) for each in _NOT_FOR_JOBS)
     if has_more or not (arguments.release and (arguments.files or arguments.image)):
         reason = "A job names a release, its files or images, --evidence and --download, and nothing else"
         raise ExplainedError("usage.arguments", reason, "For anything else, a person asks.")
     files, artifacts = _name_artifacts(arguments)
     check_approvable(files, None)
-    import_module(JOB_ASKERS[0]).ask_as_job(arguments, artifacts, gather_evidence(arguments.evidence))
+    import_part("job asker").ask_as_job(arguments, artifacts, gather_evidence(arguments.evidence))
     return Exit.DONE
 
 

@@ -6,7 +6,7 @@ from datetime import datetime
 from importlib import import_module
 
 from quorumseal.cli.refusals import ExplainedError
-from quorumseal.cli.table import JOB_CHECKERS
+from quorumseal.cli.table import PARTS
 from quorumseal.kernel.statements import Request
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
@@ -18,9 +18,9 @@ def review_job(
 ) -> tuple[Finding, ExplainedError | None]:
     """Return what to show; and why nobody approves here, unless the token has passed."""
     try:
-        check_job = import_module(JOB_CHECKERS[0]).check_job
+        check_job = import_module(PARTS["job checker"]).check_job
         return check_job(request, evidence, terms, at=at), None
-    except (IndexError, ImportError):
+    except (LookupError, ImportError):
         reason = "This installation cannot check a job's token"
         refusal = ExplainedError("job.unchecked", reason, "Install Quorumseal with its add-on forges.")
     except ExplainedError as error:

@@ -7,6 +7,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from quorumseal.cli.diagnoses import Diagnosis, fine, refused, warning, wrong
+from quorumseal.cli.settings import require_known_tables
+from quorumseal.cli.table import AGENT_TABLES
 from quorumseal.governance.advice import RENEWAL_NOTICE
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Rejection
@@ -25,11 +27,8 @@ from signer_agent.replica.witness import find_witness_name
 def examine(folder: Path) -> Iterator[Diagnosis]:
     is_usual = folder.absolute() == Home.find(None).folder
     with Agent(Home.find(None if is_usual else str(folder))) as agent:
-        for part in (
-            _examine_files,
-            _examine_coordinator,
-            _examine_key_sources,
-        ):  # the log says which key signs
+        # In this order: the log says which key signs.
+        for part in _examine_files, _examine_coordinator, _examine_key_sources:
             yield from _try(part, agent)
         if agent.replica.state is not None:
             for part in _examine_journal, _examine_listing, _examine_witness, _examine_policy:
@@ -51,6 +50,7 @@ def _examine_files(agent: Agent) -> Iterator[Diagnosis]:
     if agent.replica.file.run("PRAGMA quick_check") != [("ok",)]:
         raise damaged(agent.home)
     yield fine("Your copy of the log is sound")
+    require_known_tables(agent.home.settings_file, AGENT_TABLES)
 
 
 def _examine_key_sources(agent: Agent) -> Iterator[Diagnosis]:

@@ -180,11 +180,11 @@ def test_nobody_approves_while_the_issuer_gives_no_keys(acme: Acme, monkeypatch:
     acme.check_nobody_approves("cannot be fetched", ends=7)
 
 
-@pytest.mark.parametrize("modules", [(), ("quorumseal_addons.gone.job_review",)])
+@pytest.mark.parametrize("parts", [{}, {"job checker": "quorumseal_addons.gone.job_review"}])
 def test_nobody_approves_without_the_add_on(
-    acme: Acme, monkeypatch: pytest.MonkeyPatch, modules: tuple[str, ...]
+    acme: Acme, monkeypatch: pytest.MonkeyPatch, parts: dict[str, str]
 ) -> None:
-    monkeypatch.setattr("signer_agent.review.job.JOB_CHECKERS", modules)
+    monkeypatch.setattr("signer_agent.review.job.PARTS", parts)
     acme.ask()
     acme.check_nobody_approves("cannot check a job's token")
 

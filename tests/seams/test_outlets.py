@@ -72,5 +72,5 @@ def test_a_wrong_setting_names_its_table_and_says_that_the_add_on_is_off(
 def test_a_misspelt_table_is_not_passed_over(tmp_path: Path) -> None:
     (file := tmp_path / "coordinator.toml").write_text('listen = ""\n[pages]\n[timestamp]')
     require_known_tables(file, ["pages", "timestamp"])
-    with pytest.raises(ExplainedError, match=r"nothing reads the table \[timestamp\]"):
+    with pytest.raises(ExplainedError, match=r"Nothing reads the table \[timestamp\]"):
         require_known_tables(file, ["pages", "timestamps"])

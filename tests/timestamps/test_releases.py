@@ -107,5 +107,5 @@ def test_without_library_or_add_on_the_demand_fails(tmp_path: Path, monkeypatch:
     monkeypatch.delattr(quorumseal_addons.timestamps, "tokens")
     monkeypatch.setitem(sys.modules, "quorumseal_addons.timestamps.tokens", None)
     assert here.answer(line) == (2, "usage.install")
-    monkeypatch.setattr("quorumseal.consumer.verification.TIMESTAMP_VERIFIERS", ())
+    monkeypatch.setattr("quorumseal.cli.table.PARTS", {})
     assert here.answer(line) == (2, "usage.install")
