@@ -21,13 +21,13 @@ from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record, digests_to_read, make_record
 from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import MAX_TEXT_BYTES, Attachment
-from quorumseal.rules.cases import cases_of
+from quorumseal.rules.cases import Case, cases_of
 from quorumseal.rules.history import History
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import time_text
 from quorumseal.wire.allowance import COMMAND_SECONDS, STATEMENT_SECONDS, Allowance
-from quorumseal.wire.link import Link
+from quorumseal.wire.link import Link, Pending
 from quorumseal.wire.parcels import Item
 from signer_agent.home.home import Home
 from signer_agent.parcel_link import ParcelLink
@@ -71,17 +71,14 @@ class Agent:
     @property
     def link(self) -> Link:
         if self._link is None:
-            from quorumseal.wire.connection import connect
-
-            settings, certificate = self.settings, self.settings.read_certificate()
-            self._link = connect(
-                settings.coordinator,
-                certificate,
-                settings.organisation,
-                self._agent_key,
-                allowance=self.allowance,
-            )
+            self._link = self.connect(self.agent_key, self.allowance)
         return self._link
+
+    def connect(self, key: PrivateKey, allowance: Allowance) -> Link:
+        from quorumseal.wire.connection import connect
+
+        settings, certificate = self.settings, self.settings.read_certificate()
+        return connect(settings.coordinator, certificate, settings.organisation, key, allowance=allowance)
 
     @property
     def trust(self) -> Trust:
@@ -167,7 +164,7 @@ class Agent:
         return Affiliation(organisation=self.settings.organisation, pinned=trust.root if trust else None)
 
     def _cosign(self) -> None:
-        note = cosign_head(self.replica, self._agent_key, at=datetime.now(UTC))
+        note = cosign_head(self.replica, self.agent_key, at=datetime.now(UTC))
         if note is None:
             return
         try:
@@ -180,6 +177,12 @@ class Agent:
             reason = troubles.explain(refusal, self.home.option).reason
             self.warn(f"Your agent's cosignature may not have arrived. {reason}.")
 
+    def pending_if_possible(self) -> Pending:
+        if self.stale is None or self.stale.code != "coordinator.unreachable":
+            with suppress(Refusal):
+                return self.link.get_pending()
+        return Pending(proposals=(), enrolments=(), invited=())
+
     def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
         """Return those that the replica has, or can get."""
         found = find_attachments(self.replica.file, digests)
@@ -187,32 +190,20 @@ class Agent:
             found |= self._patience.fetch(self.replica.file, self.link, missing)
         return found
 
-    def record(self, product: str, version: str) -> Record:
-        state, cases = self.state, cases_of(self.history, product, version)
-        if not cases:
-            reason = f"Nobody has asked for {product} {version}"
-            raise ExplainedError(
-                "release.unknown", reason, "See what there is:", command=self.home.command("list")
-            )
-        attachments = self.attachments(digests_to_read(cases))
-        return make_record(cases, state, self.history, attachments, at=datetime.now(UTC))
+    def record(self, cases: Sequence[Case], attachments: Mapping[str, Attachment] | None = None) -> Record:
+        """Return the record of a release from all its cases."""
+        if attachments is None:
+            attachments = self.attachments(digests_to_read(cases))
+        return make_record(cases, self.state, self.history, attachments, at=datetime.now(UTC))
 
     def records(self, releases: Iterable[tuple[str, str]]) -> list[Record]:
         """Return those of known releases, with one question for all their attachments."""
-        state, found = self.state, [cases_of(self.history, *each) for each in releases]
+        _ = self.state
+        found = [cases_of(self.history, *each) for each in releases]
         wanted = [digests_to_read(cases) for cases in found]
         is_small = sum(map(len, wanted)) * MAX_TEXT_BYTES <= MAX_FETCHED_BYTES  # so none crowds another out
         shared = self.attachments(frozenset().union(*wanted)) if is_small else None
-        return [
-            make_record(
-                cases,
-                state,
-                self.history,
-                self.attachments(own) if shared is None else shared,
-                at=datetime.now(UTC),
-            )
-            for cases, own in zip(found, wanted, strict=True)
-        ]
+        return [self.record(cases, shared) for cases in found]
 
     def copy(self) -> Iterator[Item]:
         """Yield the replica as a parcel's items: all logs, the attachments, and proofs of forks."""
@@ -302,11 +293,8 @@ class Agent:
             raise failure
         return None
 
-    def open_agent_key(self) -> PrivateKey:
-        return self._agent_key
-
     @cached_property
-    def _agent_key(self) -> PrivateKey:
+    def agent_key(self) -> PrivateKey:
         return open_plain_key(self.settings.agent_key)
 
 

@@ -56,7 +56,7 @@ class HostingAgent:
 
     @property
     def agent_key(self) -> PrivateKey:
-        return self._agent.open_agent_key()
+        return self._agent.agent_key
 
     def call(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
         """After a failure the agent is opened anew: ``join`` may have written another address."""

@@ -18,7 +18,7 @@ from quorumseal.rules.step import has_arrived
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import Value
 from quorumseal.wire.allowance import STATEMENT_SECONDS
-from quorumseal.wire.parcels import Cosigned, Item, SignedItem, read_parcel, write_parcel
+from quorumseal.wire.parcels import Cosigned, SignedItem, read_parcel, write_parcel
 from signer_agent.agent import Agent
 from signer_agent.replica.attachments import kept_digests
 from signer_agent.replica.journal import describe_statement
@@ -45,20 +45,15 @@ def _is_founding(agent: Agent) -> bool:
 
 def write_copy(agent: Agent, path: str) -> None:
     """Write all that an air-gapped signer, an auditor or a restore needs; ``agent.stale`` may be set."""
-    state, pending = None if _is_founding(agent) else agent.sync_if_possible(), list[Item]()
+    state = None if _is_founding(agent) else agent.sync_if_possible()
     for case in state.open.values() if state else ():
         for statement in (case.request, *(each.decision for each in case.ceremony.decisions)):
             agent.attachments(attachments_of(statement))
     if state is not None and agent.stale is None:
         agent.attachments(set(_named_texts(agent.replica)) - kept_digests(agent.replica.file))
-    if agent.stale is None or agent.stale.code != "coordinator.unreachable":
-        with suppress(Refusal):
-            found = agent.link.get_pending()
-            pending += [
-                *found.proposals,
-                *(SignedItem(envelope=e, is_enrolment=True) for e in found.enrolments),
-            ]
-    write_parcel(path, chain(agent.copy() if state else (), pending))
+    pending = agent.pending_if_possible()
+    enrolments = (SignedItem(envelope=each, is_enrolment=True) for each in pending.enrolments)
+    write_parcel(path, chain(agent.copy() if state else (), pending.proposals, enrolments))
 
 
 def _named_texts(replica: Replica) -> Iterator[str]:

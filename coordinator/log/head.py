@@ -3,12 +3,13 @@
 
 from coordinator.log.tree import grow_tree, read_frontier
 from coordinator.storage.tables import incomplete
-from coordinator.storage.transaction import StoredLog, Transaction
+from coordinator.storage.transaction import Transaction
 from quorumseal.kernel.policy import Log
 from quorumseal.kernel.signers import load_key
 from quorumseal.proofs.log.merkle import Frontier
 from quorumseal.proofs.log.note import Checkpoint, open_checkpoint
 from quorumseal.refusal import Refusal
+from quorumseal.rules.history import StoredLog
 from quorumseal.rules.state import LogState, read_snapshot, write_snapshot
 from quorumseal.value import Value
 

@@ -38,10 +38,8 @@ _LOW_FREE_BYTES: Final = 1 << 30
 
 
 def examine(folder: Path) -> Iterator[Diagnosis]:
-    settings, at = (
-        read_settings(Folder(path=folder, is_named=folder != Folder.usual().path)),
-        datetime.now(UTC),
-    )
+    settings = read_settings(Folder(path=folder, is_named=folder != Folder.usual().path))
+    at = datetime.now(UTC)
     said = set[str]()  # the running coordinator and its database may tell of the same fault
     for part in (_examine_process, _examine_database, _examine_keys, _examine_certificate, _examine_places):
         found: list[Diagnosis] = []

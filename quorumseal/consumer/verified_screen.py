@@ -85,11 +85,9 @@ def revocations_line(known: Knowledge, *, at: datetime) -> tuple[Mark, str]:
 
 
 def verified_json(verified: Verified) -> dict[str, object]:
-    release, until, known_until = (
-        verified.release,
-        verified.provisional_until,
-        verified.revocations_known_until,
-    )
+    release = verified.release
+    until = verified.provisional_until
+    known_until = verified.revocations_known_until
     return {
         "verified": True,
         "product": verified.product,

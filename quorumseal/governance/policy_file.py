@@ -75,11 +75,9 @@ def _read_roles(table: Fields) -> dict[str, frozenset[str]]:
 
 
 def _read_rule(fields: Fields) -> Rule:
-    action, quorum, checks = (
-        fields.choice("action", Action),
-        fields.object("quorum"),
-        _table(fields, "checks"),
-    )
+    action = fields.choice("action", Action)
+    quorum = fields.object("quorum")
+    checks = _table(fields, "checks")
     needs = tuple(
         Need(
             role=role,

@@ -71,10 +71,8 @@ def sponsors_of(proposal: Proposal, state: LogState) -> tuple[str, ...]:
 
 def awaited_text(proposal: Proposal, state: LogState) -> str:
     """Return ``bob or carol``.  The present root signs a new one, and the new one signs the policy."""
-    awaited, ballots = (
-        set(awaited_signers(proposal, state)),
-        [(proposal.root or state.root, proposal.policy_signatures)],
-    )
+    awaited = set(awaited_signers(proposal, state))
+    ballots = [(proposal.root or state.root, proposal.policy_signatures)]
     if proposal.root is not None:
         ballots.append((state.root, proposal.root_signatures))
     wanted = set()

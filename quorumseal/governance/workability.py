@@ -51,10 +51,8 @@ def _check_jobs(plan: Plan) -> None:
     barred |= {role for rule in plan.rules if rule not in releases for role in rule.requesters}
     for job in plan.terms.jobs or ():
         _check_known(f"The job of {job.product}", [job.machine], plan.machines.keys(), "machine")
-        roles, next_step = (
-            plan.machines[job.machine],
-            "Give it a role of its own, among a release's requesters.",
-        )
+        roles = plan.machines[job.machine]
+        next_step = "Give it a role of its own, among a release's requesters."
         if not any(job.product in rule.products and roles & rule.requesters for rule in releases):
             raise mistake(f"No rule lets {job.machine} ask for a release of {job.product}", next_step)
         if more := roles & barred:

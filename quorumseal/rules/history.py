@@ -21,6 +21,17 @@ class Logged(Value):
     entry: Entry
 
 
+class StoredLog(Value):
+    """One of an organisation's logs, as far as a store has it."""
+
+    origin: str
+    first: int
+    """The position of its first entry."""
+    size: int
+    checkpoint: bytes
+    """Signed by its key."""
+
+
 class History(Protocol):
     """The entries so far."""
 

@@ -109,10 +109,8 @@ def check_follows(proposal: Proposal, state: LogState | None, history: History) 
     _check_past(proposal, state, history)
 
     check_notes(policy, Terms)
-    agents, signing = (
-        [each.key for each in terms_of(policy).agents],
-        (key for each in policy.signers for key in each.keys),
-    )
+    agents = [each.key for each in terms_of(policy).agents]
+    signing = (key for each in policy.signers for key in each.keys)
     require(are_distinct(key.id for key in (*agents, *signing, policy.log.key)), "proposal.agents")
     require(not {key.id for key in agents} & {key.id for key in policy.revoked_keys}, "proposal.agents")
     require(_can_sign(root, frozenset()), "proposal.root")

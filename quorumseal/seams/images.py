@@ -81,9 +81,7 @@ def describe(
         except Refusal:
             continue
         return found
-    reason, next_step = (
-        "The add-on that reads images gave no answer",
-        "Try again, or install Quorumseal again.",
-    )
+    reason = "The add-on that reads images gave no answer"
+    next_step = "Try again, or install Quorumseal again."
     trouble = ImageTrouble(code="add_on.failed", reason=reason, next_step=next_step)
     return (ImageDescription(trouble=trouble),) * len(wanted)

@@ -76,7 +76,7 @@ def _enrol(agent: Agent, chosen: ChosenKey, present: Key, *, is_spare: bool) -> 
     keys = [
         agent.open_signing_key(),
         chosen.made or unlock_key(source, settings.passphrase_file),
-        agent.open_agent_key(),
+        agent.agent_key,
     ]
     enrolment = Enrolment(
         organisation=settings.organisation,

@@ -3,7 +3,6 @@
 
 import sys
 from argparse import ArgumentParser, Namespace
-from contextlib import suppress
 
 from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import Exit
@@ -17,11 +16,9 @@ from quorumseal.governance.review import awaited_text
 from quorumseal.governance.words import all_of, code_of_log, expiry_text
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.record.marks import Mark
-from quorumseal.refusal import Refusal
 from quorumseal.rules.proposals import awaited_signers
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.screen import print_json
-from quorumseal.wire.link import Pending
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organisation.proposals import name_of, open_enrolments
 from signer_agent.organisation.screens import draw_code, draw_policy, open_screen
@@ -64,7 +61,7 @@ def _draw(agent: Agent, state: LogState) -> None:
         screen.say(Mark.ALARM, f"{whose} ended on {until}.")
     draw_policy(screen, state.root, policy, at=at)
     draw_code(screen, "The code of policy and log so far, for a newcomer to compare:", code_of_log(state))
-    pending = _fetch_pending(agent)
+    pending = agent.pending_if_possible()
     keyring = keyring_of(policy)
     for name in sorted({each.name for each in open_enrolments(pending, state) if each.key}):
         screen.say(
@@ -82,7 +79,7 @@ def _draw(agent: Agent, state: LogState) -> None:
 
 
 def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
-    proposed = open_proposals(_fetch_pending(agent), agent)
+    proposed = open_proposals(agent.pending_if_possible(), agent)
     return {
         "done": True,
         "code": code_of_log(state),
@@ -101,11 +98,3 @@ def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
 def _blocked_names(state: LogState) -> list[str]:
     keyring = keyring_of(state.policy)
     return [name for name in keyring.signing if any(key.id in state.blocked for key in keyring.keys_of(name))]
-
-
-def _fetch_pending(agent: Agent) -> Pending:
-    """The policy in force can be shown without a coordinator."""
-    if agent.stale is None or agent.stale.code != "coordinator.unreachable":
-        with suppress(Refusal):
-            return agent.link.get_pending()
-    return Pending(proposals=(), enrolments=(), invited=())

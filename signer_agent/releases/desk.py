@@ -2,23 +2,34 @@
 """An agent, and whoever sits before it: what they typed, and where their answers go."""
 
 import sys
-from argparse import Namespace
+from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Final
 
+from quorumseal.cli.dialogue import add_yes_option
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.record.marks import Mark
-from quorumseal.record.record import Record
+from quorumseal.record.record import Record, State
 from quorumseal.rules.cases import Case, Ending, cases_of
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.record_screen import draw_next, draw_verdict
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.verdict_line import Viewer, request_line, stale_signatures_text
 from quorumseal.value import plain, replace
-from signer_agent.agent import Agent, open_agent
-from signer_agent.releases.release_argument import Release, named_by, only_one
+from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.releases.release_argument import Release, add_request_option, named_by, only_one
 
+STATE_CODES: Final = {
+    State.WAITING: "release.waiting",
+    State.APPROVED: "release.waiting",
+    State.REJECTED: "ceremony.vetoed",
+    State.CANCELLED: "ceremony.cancelled",
+    State.EXPIRED: "ceremony.expired",
+    State.HELD: "release.held",
+    State.REVOKED: "release.revoked",
+    State.LAPSED: "release.lapsed",
+}
 _ENDED_CODES: Final = {
     Ending.COMMITTED: "request.already_approved",
     Ending.REJECTED: "ceremony.vetoed",
@@ -87,7 +98,7 @@ class Desk:
             raise ExplainedError(_ENDED_CODES[case.ending], reason, "See how it stands:", command=show)
 
     def record(self, release: Release) -> Record:
-        return self.agent.record(*release)
+        return self.agent.record(self.cases(release))
 
     def finish(self, release: Release, done: str, more: Mapping[str, object] | None = None) -> int:
         """Say what was signed, and how the release stands now."""
@@ -132,3 +143,10 @@ def open_desk(arguments: Namespace, *, needs_coordinator: bool = True) -> Iterat
         else:
             agent.sync_if_possible()
         yield Desk(agent, arguments)
+
+
+def add_statement_options(parser: ArgumentParser) -> None:
+    """Add those of a command that signs something about one request."""
+    add_request_option(parser)
+    add_yes_option(parser)
+    add_agent_options(parser)

@@ -11,7 +11,6 @@ from quorumseal.cli.files import replace_file
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.kernel.policy import Action
 from quorumseal.record.marks import Mark
-from quorumseal.record.record import State
 from quorumseal.rules.cases import Case
 from quorumseal.rules.images import images_in
 from quorumseal.rules.publication import bundle_name
@@ -24,7 +23,7 @@ from quorumseal.terminal.words import names_text
 from quorumseal.value import plain
 from signer_agent.agent import add_agent_options, open_agent
 from signer_agent.parcels import write_copy
-from signer_agent.releases.desk import Desk
+from signer_agent.releases.desk import STATE_CODES, Desk
 from signer_agent.releases.past import released_as
 from signer_agent.releases.published import STATUS_NAME, fetch_published
 from signer_agent.releases.release_argument import Release, add_release_argument
@@ -39,16 +38,6 @@ file. Both are verified before they are written.
   quorumseal fetch --log FILE        for an air-gapped signer, or an auditor"""
 
 _MAX_NAMED_FILES: Final = 3
-_CODES: Final = {
-    State.WAITING: "release.waiting",
-    State.APPROVED: "release.waiting",
-    State.REJECTED: "ceremony.vetoed",
-    State.CANCELLED: "ceremony.cancelled",
-    State.EXPIRED: "ceremony.expired",
-    State.HELD: "release.held",
-    State.REVOKED: "release.revoked",
-    State.LAPSED: "release.lapsed",
-}
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -144,7 +133,7 @@ def _find_standing(desk: Desk, release: Release) -> Case:
         for case in reversed(released_as(agent.history, release)):
             if standing_of(case, agent.state, agent.history, at=now()).condition is wanted:
                 return case
-    code = _CODES.get(record.verdict.state, "bundle.missing")
+    code = STATE_CODES.get(record.verdict.state, "bundle.missing")
     label, words = "See how it stands:", f"show {release.word}"
     if code == "release.waiting":
         label, words = "Wait for it:", f"wait {release.word}"

@@ -53,7 +53,7 @@ def bring_status(agent: Agent) -> str | None:
     """
     if agent.is_air_gapped:
         return None
-    with suppress(Refusal, ExplainedError):
+    with suppress(Refusal):
         policy, path = agent.state.policy.digest, str(agent.home.folder / STATUS_NAME)
         published, status = fetch_published(agent, None)
         if status.policy.digest == policy:

@@ -8,14 +8,14 @@ from contextlib import suppress
 from math import inf
 from typing import Final
 
-from quorumseal.cli.refusals import Exit
+from quorumseal.cli.refusals import Exit, exit_code_of
 from quorumseal.record.record import Record, State
 from quorumseal.refusal import Refusal
 from quorumseal.terminal.record_screen import draw_next, draw_verdict
 from quorumseal.terminal.screen import print_json
 from quorumseal.value import plain
 from signer_agent.agent import add_agent_options, open_agent
-from signer_agent.releases.desk import Desk
+from signer_agent.releases.desk import STATE_CODES, Desk
 from signer_agent.releases.release_argument import Release, add_release_argument
 
 ABOUT: Final = """\
@@ -25,17 +25,6 @@ is a witness, so that an approved release is published.
 Exit codes: 0 published, 3 rejected, cancelled or expired, 4 revoked, held or
 lapsed, 5 still waiting, 6 published by break-glass, 7 cannot tell now."""
 
-_EXITS: Final = {
-    State.PUBLISHED: Exit.DONE,
-    State.WAITING: Exit.WAITING,
-    State.APPROVED: Exit.WAITING,
-    State.REJECTED: Exit.REFUSED,
-    State.CANCELLED: Exit.REFUSED,
-    State.EXPIRED: Exit.REFUSED,
-    State.HELD: Exit.REVOKED,
-    State.REVOKED: Exit.REVOKED,
-    State.LAPSED: Exit.REVOKED,
-}
 _MAX_CALL_SECONDS: Final = 30.0
 _PAUSE_SECONDS: Final = 0.2
 """So that a coordinator that answers at once, or refuses at once, keeps no processor busy."""
@@ -59,8 +48,9 @@ def run(arguments: Namespace) -> int:
     else:
         draw_verdict(desk.screen, record, desk.viewer)
         draw_next(desk.screen, record, desk.viewer)
-    is_provisional = record.verdict.state is State.PUBLISHED and record.verdict.break_glass
-    return Exit.PROVISIONAL if is_provisional else _EXITS[record.verdict.state]
+    if record.verdict.state is State.PUBLISHED:
+        return Exit.PROVISIONAL if record.verdict.break_glass else Exit.DONE
+    return exit_code_of(STATE_CODES[record.verdict.state])
 
 
 def _wait(desk: Desk, release: Release, end: float) -> Record:

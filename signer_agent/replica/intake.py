@@ -14,6 +14,7 @@ from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.proofs.log.note import Checkpoint, note_key_id, open_checkpoint, signature_line, split_note
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.refusal import ProofError, Refusal
+from quorumseal.rules.history import StoredLog
 from quorumseal.rules.state import LogState, advance, begin
 from quorumseal.terminal.screen import count_meter
 from quorumseal.value import Value
@@ -21,7 +22,7 @@ from quorumseal.wire.allowance import Allowance
 from quorumseal.wire.link import Link
 from quorumseal.wire.parcels import MAX_FORK_LEAVES, ForkProof, check_fork_proof
 from signer_agent.replica import troubles
-from signer_agent.replica.replica import KeptLog, Replica
+from signer_agent.replica.replica import Replica
 from signer_agent.replica.spool import Spool, Stretch, open_spool
 
 _BEYOND_ANY_END: Final = 1 << 40
@@ -107,7 +108,7 @@ def _find_new(replica: Replica, stretch: Stretch, entries: Iterator[bytes]) -> t
     raise _ForkError(log.origin, proof)
 
 
-def find_contradiction(replica: Replica, log: KeptLog, size: int, note: bytes) -> ForkProof | None:
+def find_contradiction(replica: Replica, log: StoredLog, size: int, note: bytes) -> ForkProof | None:
     """Return what would prove a fork if the log's key signed this checkpoint of an earlier size."""
     past = replica.tree_at(log, size)
     if split_note(note)[0] == Checkpoint(log.origin, size, past.root()).text:
@@ -117,7 +118,7 @@ def find_contradiction(replica: Replica, log: KeptLog, size: int, note: bytes) -
 
 
 def _compare_longer(
-    replica: Replica, log: KeptLog, stretch: Stretch, entries: Iterator[bytes]
+    replica: Replica, log: StoredLog, stretch: Stretch, entries: Iterator[bytes]
 ) -> ForkProof | None:
     """Use up the entries that the replica has too; return what would prove a fork if the trees differ."""
     if stretch.start > log.size:

@@ -9,9 +9,8 @@ from typing import Final
 from quorumseal.kernel.entries import read_entry
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.refusal import Refusal
-from quorumseal.rules.history import Logged
+from quorumseal.rules.history import Logged, StoredLog
 from quorumseal.rules.state import LogState, read_snapshot, write_snapshot
-from quorumseal.value import Value
 from quorumseal.wire.link import LogPage, cut_pages
 from quorumseal.wire.parcels import ForkProof, split_hashes
 from signer_agent.replica.database import ReplicaFile
@@ -20,17 +19,6 @@ from signer_agent.replica.troubles import damaged
 _ROWS_AT_ONCE: Final = 50
 _MAX_CACHED_BYTES: Final = 8 << 10
 _read_small_entry: Final = lru_cache(maxsize=512)(read_entry)
-
-
-class KeptLog(Value):
-    """One log of the organisation, as far as the replica has it."""
-
-    origin: str
-    first: int
-    """The position of its first entry."""
-    size: int
-    checkpoint: bytes
-    """Signed by its key."""
 
 
 class Replica:
@@ -109,17 +97,17 @@ class Replica:
 
     # Logs and their trees.
 
-    def logs(self) -> list[KeptLog]:
+    def logs(self) -> list[StoredLog]:
         """Return all logs up to the state, the oldest first."""
         found = []
         for origin, first in self.file.run("SELECT * FROM logs WHERE first < ? ORDER BY first", self._size):
             for size, _, note in self._find_checkpoint(origin, self._size - first):
-                found.append(KeptLog(origin=origin, first=first, size=size, checkpoint=note))
+                found.append(StoredLog(origin=origin, first=first, size=size, checkpoint=note))
         if sum(log.size for log in found) != self._size:
             raise damaged(self.file.home)
         return found
 
-    def tree_at(self, log: KeptLog, size: int) -> Frontier:
+    def tree_at(self, log: StoredLog, size: int) -> Frontier:
         """Return a log's tree as it was at an earlier size."""
         tree = Frontier()
         for kept_size, nodes, _ in self._find_checkpoint(log.origin, size):
@@ -134,7 +122,7 @@ class Replica:
         )
         return self.file.run(f"{query} LIMIT 1", origin, at_most)
 
-    def entries(self, log: KeptLog, start: int, end: int) -> Iterator[bytes]:
+    def entries(self, log: StoredLog, start: int, end: int) -> Iterator[bytes]:
         query = "SELECT data FROM entries WHERE position >= ? AND position < ? ORDER BY position"
         for index in range(start, end, _ROWS_AT_ONCE):
             rows = self.file.run(query, log.first + index, log.first + min(index + _ROWS_AT_ONCE, end))

@@ -66,10 +66,8 @@ def broken_rule(refusal: Refusal, home: Home) -> ExplainedError:
         reason = "The coordinator's new policy leaves out releases or revocations that this machine has seen"
     else:
         reason = f"The coordinator's log breaks a rule ({refusal.code}), so nothing new was kept"
-    next_step, command = (
-        "Tell its operator and your auditor, and give them your copy:",
-        home.command(_WRITE_COPY),
-    )
+    next_step = "Tell its operator and your auditor, and give them your copy:"
+    command = home.command(_WRITE_COPY)
     return ExplainedError("log.broken", reason, next_step, command=command, facts={"rule": refusal.code})
 
 

@@ -4,11 +4,9 @@
 from argparse import ArgumentParser, Namespace
 from typing import Final
 
-from quorumseal.cli.dialogue import add_yes_option
 from quorumseal.cli.refusals import ExplainedError
-from signer_agent.agent import add_agent_options
-from signer_agent.releases.desk import open_desk
-from signer_agent.releases.release_argument import add_release_argument, add_request_option, request_option
+from signer_agent.releases.desk import add_statement_options, open_desk
+from signer_agent.releases.release_argument import add_release_argument, request_option
 from signer_agent.review.rejection import reject
 from signer_agent.signing.texts import read_text
 
@@ -21,9 +19,7 @@ Take back a request of yours, or one that a machine made in your name.
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     parser.add_argument("--why", type=read_text, metavar="TEXT", help="for all to read")
-    add_request_option(parser)
-    add_yes_option(parser)
-    add_agent_options(parser)
+    add_statement_options(parser)
 
 
 def run(arguments: Namespace) -> int:

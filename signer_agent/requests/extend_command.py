@@ -5,13 +5,12 @@ from argparse import ArgumentParser, Namespace
 from typing import Final
 
 from quorumseal.cli.deadlines import add_deadline_option, end_of
-from quorumseal.cli.dialogue import add_yes_option, confirm
+from quorumseal.cli.dialogue import confirm
 from quorumseal.record.marks import Mark
 from quorumseal.rules.notes import Extension
 from quorumseal.terminal.times import time_text
-from signer_agent.agent import add_agent_options
-from signer_agent.releases.desk import open_desk
-from signer_agent.releases.release_argument import add_release_argument, add_request_option, subject_words
+from signer_agent.releases.desk import add_statement_options, open_desk
+from signer_agent.releases.release_argument import add_release_argument, subject_words
 from signer_agent.signing.statements import check_draft, now, sign_and_send
 
 ABOUT: Final = """\
@@ -23,9 +22,7 @@ Give a request of yours more time, counted from its present deadline.
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     add_deadline_option(parser, "how much later", required=True)
-    add_request_option(parser)
-    add_yes_option(parser)
-    add_agent_options(parser)
+    add_statement_options(parser)
 
 
 def run(arguments: Namespace) -> int:

@@ -200,10 +200,8 @@ def _draw_rows(desk: Desk, rows: Sequence[Row]) -> None:
         if row.refusal is not None:
             left_out = "Only asked for" if row.draft else "Left out"
             screen.say(Mark.WARNING, f"{left_out}. {row.refusal.reason}.", indent="  ")
-    asked, approvals = (
-        sum(bool(each.draft) for each in rows),
-        [each.approval for each in rows if each.approval],
-    )
+    asked = sum(bool(each.draft) for each in rows)
+    approvals = [each.approval for each in rows if each.approval]
     steps = [f"ask for {asked:,}"] if asked else []
     steps += [f"approve {len(approvals):,}{approval_words(approvals)}"] if approvals else []
     screen.line()

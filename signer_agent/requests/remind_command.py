@@ -4,11 +4,9 @@
 from argparse import ArgumentParser, Namespace
 from typing import Final
 
-from quorumseal.cli.dialogue import add_yes_option
 from quorumseal.rules.notes import Reminder
-from signer_agent.agent import add_agent_options
-from signer_agent.releases.desk import open_desk
-from signer_agent.releases.release_argument import add_release_argument, add_request_option, subject_words
+from signer_agent.releases.desk import add_statement_options, open_desk
+from signer_agent.releases.release_argument import add_release_argument, subject_words
 from signer_agent.signing.statements import now, sign_and_send
 
 ABOUT: Final = """\
@@ -20,9 +18,7 @@ whether it also reaches them as a message is up to the coordinator's add-ons.
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    add_request_option(parser)
-    add_yes_option(parser)
-    add_agent_options(parser)
+    add_statement_options(parser)
 
 
 def run(arguments: Namespace) -> int:

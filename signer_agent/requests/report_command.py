@@ -4,12 +4,11 @@
 from argparse import ArgumentParser, Namespace
 from typing import Final
 
-from quorumseal.cli.dialogue import add_yes_option, confirm
+from quorumseal.cli.dialogue import confirm
 from quorumseal.kernel.policy import Action
 from quorumseal.rules.notes import Report
-from signer_agent.agent import add_agent_options
-from signer_agent.releases.desk import open_desk
-from signer_agent.releases.release_argument import add_release_argument, add_request_option, named_by
+from signer_agent.releases.desk import add_statement_options, open_desk
+from signer_agent.releases.release_argument import add_release_argument, named_by
 from signer_agent.signing.statements import attach, check_draft, now, sign_and_send
 from signer_agent.signing.texts import read_text
 
@@ -23,9 +22,7 @@ product gets no other break-glass.
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     parser.add_argument("--why", type=read_text, required=True, metavar="TEXT", help="for all to read")
-    add_request_option(parser)
-    add_yes_option(parser)
-    add_agent_options(parser)
+    add_statement_options(parser)
 
 
 def run(arguments: Namespace) -> int:

@@ -72,10 +72,7 @@ def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str,
         yield "for", request.on_behalf_of
     if notes.supersedes is not None:
         yield "replaces", "your open request; its approvals do not count for this one"
-    yield (
-        "needs",
-        names_text((_need_words(need) for need in rule.quorum), limit=len(rule.quorum)),
-    )
+    yield "needs", names_text(map(_need_words, rule.quorum), limit=len(rule.quorum))
     yield "deadline", time_text(notes.deadline)
     if request.action is Action.BREAK_GLASS:
         window, report = duration_text(state.terms.veto_window), duration_text(state.terms.report_within)

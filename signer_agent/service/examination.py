@@ -90,7 +90,7 @@ def _examine_listing(agent: Agent) -> Iterator[Diagnosis]:
     if settings.key is None:
         return
     key = agent.listed_key()
-    if key.id in blocked or Key.of(agent.open_agent_key().public).id in blocked:
+    if key.id in blocked or Key.of(agent.agent_key.public).id in blocked:
         yield wrong("Your key is blocked", "Ask a colleague for an invitation, and join in a new home.")
     else:
         yield fine(f"The policy lists your key for {settings.name}")
@@ -99,7 +99,7 @@ def _examine_listing(agent: Agent) -> Iterator[Diagnosis]:
 
 
 def _examine_witness(agent: Agent) -> Iterator[Diagnosis]:
-    if find_witness_name(agent.state, agent.open_agent_key()) is None:
+    if find_witness_name(agent.state, agent.agent_key) is None:
         yield fine("Your agent is no witness")
     elif agent.home.is_running:
         yield fine("Your agent is a witness, and runs")

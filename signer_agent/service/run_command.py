@@ -46,7 +46,7 @@ def run(arguments: Namespace) -> int:
     home, screen = Home.find(arguments.home), Screen(sys.stderr if arguments.json else sys.stdout)
     watch, machine = Watch(screen), MatchingMachine(screen)
     with Agent(home) as agent:
-        _ = agent.trust, agent.open_agent_key()
+        _ = agent.trust, agent.agent_key
         machine.check_settings(agent)
         if arguments.once:
             _work(agent, watch, machine, wait_seconds=0)

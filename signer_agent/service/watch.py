@@ -10,7 +10,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record
 from quorumseal.refusal import Refusal
-from quorumseal.rules.cases import Case
+from quorumseal.rules.cases import Case, cases_of
 from quorumseal.rules.proposals import awaited_signers
 from quorumseal.rules.state import case_of
 from quorumseal.terminal.screen import Screen
@@ -48,7 +48,7 @@ class Watch:
             self.waiting, self._asks_at = [], 0
         cases = state.open.values() if self._seen is None else self._changed_cases(agent, self._seen)
         for release in dict.fromkeys((each.request.product, each.request.version) for each in cases):
-            self._tell(agent, agent.record(*release))
+            self._tell(agent, agent.record(cases_of(agent.history, *release)))
         self._seen, self._policy = state.size, state.policy.digest
         if name in state.root.persons and time.monotonic() >= self._asks_at:
             self._asks_at = time.monotonic() + PROPOSAL_SECONDS

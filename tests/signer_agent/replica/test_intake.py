@@ -7,6 +7,7 @@ import pytest
 
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.proofs.log.note import Checkpoint, sign_checkpoint, signature_line
+from quorumseal.rules.cases import cases_of
 from quorumseal.value import replace
 from quorumseal.wire.link import LogPage
 from quorumseal.wire.parcels import check_fork_proof
@@ -261,7 +262,7 @@ def test_a_command_sees_one_state_while_another_process_reads_on(laptops: Laptop
     waiting = laptops.synced("dan")
     laptops.office.ask()
     laptops.synced("dan")
-    assert code_of(lambda: waiting.record("widget", "1.0")) == "release.unknown"
+    assert cases_of(waiting.history, "widget", "1.0") == []
     laptops.link.calls.clear()
     assert waiting.sync(wait_seconds=9) == waiting.sync(wait_seconds=9) == laptops.office.state
     assert laptops.link.calls == ["read", "wait"]
