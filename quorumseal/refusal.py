@@ -10,7 +10,7 @@ Fact: TypeAlias = str | int | datetime | tuple[str, ...]
 MAX_QUOTED_CHARS: Final = 40
 
 
-class Refusal(Exception):  # noqa: N818 - the project's word; every subclass ends in Error
+class Refusal(Exception):  # noqa: N818 - the project's word
     """Something does not hold.  Facts may be an attacker's texts: show them as foreign."""
 
     def __init__(self, code: str, /, **facts: Fact) -> None:

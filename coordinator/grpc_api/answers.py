@@ -14,7 +14,7 @@ from coordinator.grpc_api.records import list_records, read_record
 from coordinator.grpc_api.statements import MAX_ATTACHMENTS, take_statement
 from coordinator.grpc_api.turns import Turn
 from coordinator.membership.enrolments import check_usable
-from coordinator.membership.membership import Membership
+from coordinator.membership.membership import Membership, take_enrolment
 from coordinator.process.limits import MIB, Limits
 from coordinator.storage.storage import Transaction
 from coordinator.writer.writer import Writer
@@ -176,7 +176,8 @@ class Answers:
         return wire.GetInvitationResponse(needs_signing_key=not invitation.is_for_auditor)
 
     async def _enroll(self, request: wire.EnrollRequest, turn: Turn) -> Message:
-        await turn.in_writer(self._writer, partial(self._membership.enrol, read_envelope(request.enrolment)))
+        work = partial(take_enrolment, read_envelope(request.enrolment), self._membership.organisation)
+        await turn.in_writer(self._writer, work)
         await turn.in_thread(self._membership.refresh)
         return wire.EnrollResponse()
 

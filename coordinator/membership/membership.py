@@ -84,9 +84,6 @@ class Membership:
                 stored = load_head(transaction) if is_behind else announced
                 self._reading = _Reading(papers=load_papers(transaction), stored=stored, announced=announced)
 
-    def enrol(self, envelope: Envelope, batch: Batch) -> None:
-        take_enrolment(envelope, self.organisation, batch)
-
     def take_proposal(self, sent: Proposal, caller: Caller, batch: Batch) -> None:
         keys, at = self._writer.keys, batch.step.at
         take_proposal(batch.transaction, _roll_of(batch), sent, keys, account=caller.account, at=at)

@@ -5,6 +5,7 @@ import os
 import shutil
 import socket
 import ssl
+import stat
 from collections.abc import Iterator
 from contextlib import closing
 from datetime import UTC, datetime, timedelta
@@ -20,7 +21,7 @@ from coordinator.server.monitor import Health, fetch_health
 from coordinator.server.settings import CoordinatorSettings, Folder, read_settings
 from coordinator.storage.engines import file_of
 from coordinator.storage.storage import Storage
-from quorumseal.cli.diagnoses import Diagnosis, fine, judge_secret, refused, warning, wrong
+from quorumseal.cli.diagnoses import Diagnosis, fine, refused, warning, wrong
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.governance.advice import RENEWAL_NOTICE
 from quorumseal.keys.sources import SSH_AGENT
@@ -148,8 +149,13 @@ def _judge_policy(state: LogState, at: datetime) -> Diagnosis:
 def _examine_keys(settings: CoordinatorSettings, _: datetime) -> Iterator[Diagnosis]:
     sources = map(settings.source_of, settings.log_key)
     files = [Path(each) for each in sources if not each.startswith(SSH_AGENT)]
-    judged = map(judge_secret, filter(None, (*files, settings.passphrase_file, settings.tls_key)))
-    yield from (each for each in judged if each.next_step)
+    for path in filter(None, (*files, settings.passphrase_file, settings.tls_key)):
+        name = as_word(str(path))
+        try:
+            if path.stat().st_mode & stat.S_IRWXO:  # a group may be a service's
+                yield warning(f"Other users of this machine can read {name}", "Close it", f"chmod o= {name}")
+        except OSError as error:
+            yield wrong(f"{name} cannot be read: {error.strerror}", "Put it back, or correct the settings.")
     for each in settings.log_key:
         settings.open_log_key(each)
     yield fine("The log's key can be opened")

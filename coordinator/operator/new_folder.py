@@ -109,8 +109,7 @@ def making_folder(folder: Folder, organisation: str, layout: Layout) -> Iterator
         raise ExplainedError("usage.exists", reason, "Name another folder with --folder.")
     is_new = not os.path.lexists(folder.path)
     try:
-        with _writing_in(folder):
-            folder.path.mkdir(mode=0o700, parents=True, exist_ok=True)
+        _make_private_folder(folder.path)
         # The first file is the claim: of two commands at once, the loser must not clear the winner's folder.
         write_new_file(folder, SETTINGS_FILE, _settings_text(organisation, address, listen, layout).encode())
     except ExplainedError:
@@ -153,15 +152,13 @@ def write_new_file(folder: Folder, name: str, data: bytes) -> None:
         file.write(data)
 
 
-@contextmanager
-def _writing_in(folder: Folder) -> Iterator[None]:
+def _make_private_folder(path: Path) -> None:
     try:
-        yield
+        path.mkdir(mode=0o700, parents=True, exist_ok=True)
     except OSError as error:
-        reason = f"Nothing can be written in {as_word(str(folder.path))}: {error.strerror}"
-        raise ExplainedError(
-            "usage.file", reason, "Mend that, or name another folder with --folder."
-        ) from None
+        reason = f"Nothing can be written in {as_word(str(path))}: {error.strerror}"
+        next_step = "Mend that, or name another folder with --folder."
+        raise ExplainedError("usage.file", reason, next_step) from None
 
 
 def _settings_text(organisation: str, address: str, listen: str, layout: Layout) -> str:

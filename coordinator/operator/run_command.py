@@ -56,8 +56,8 @@ def _serve(settings: CoordinatorSettings, *, as_json: bool) -> int:
         while coordinator.is_alive and not signals:
             time.sleep(_SECONDS_BETWEEN_LOOKS)
         notify_systemd("STOPPING=1")
-    if isinstance(coordinator.failure, Refusal):
-        raise coordinator.failure
+    if isinstance(coordinator.writer.failure, Refusal):
+        raise coordinator.writer.failure
     if not signals:
         _log.critical("A part of the coordinator has ended. Keep this running log, and start it again")
         return Exit.DEFECT

@@ -3,7 +3,6 @@
 
 from collections.abc import Mapping
 from functools import partial
-from typing import Final
 
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.batch import Batch
@@ -13,8 +12,6 @@ from quorumseal.proofs.strict_json.values import check_artifact_name
 from quorumseal.rules.cases import Case
 from quorumseal.seams.deliveries import find_delivered
 from quorumseal.wire.link import Undelivered
-
-_NO_TROUBLE: Final = ""
 
 
 class Shelf:
@@ -53,7 +50,7 @@ class Shelf:
             had = find_delivered(self.recall, add_on, case.release)
             if had is None or not had.is_done or had.request != case.request.digest:
                 trouble = self.troubles.get((add_on, case.release)) or self.troubles.get((add_on, ""))
-                missing.append(Undelivered(add_on=add_on, trouble=trouble.reason if trouble else _NO_TROUBLE))
+                missing.append(Undelivered(add_on=add_on, trouble=trouble.reason if trouble else ""))
         return tuple(missing)
 
     def find_files(self, case: Case) -> dict[str, bytes]:

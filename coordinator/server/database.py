@@ -9,7 +9,6 @@ from coordinator.membership.operations import read_pending
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Storage, Transaction
 from quorumseal.cli.refusals import ExplainedError
-from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state import LogState
 
 
@@ -18,7 +17,7 @@ def check_database(settings: CoordinatorSettings, storage: Storage) -> LogState 
     with storage.reading() as transaction:
         head = load_head(transaction)
         state = None if head is None else head.state
-        if state is not None and find_new_log(settings, transaction, state) is not None:
+        if state is not None and _awaits_new_log(settings, transaction, state):
             return state  # nothing more is written to the old log, so it needs neither key nor end
     rewind = find_rewind(storage, settings.high_water_mark)
     if state is not None and state.policy.log.key not in settings.public_log_keys() and rewind is None:
@@ -28,13 +27,11 @@ def check_database(settings: CoordinatorSettings, storage: Storage) -> LogState 
     return state
 
 
-def find_new_log(settings: CoordinatorSettings, transaction: Transaction, state: LogState) -> Proposal | None:
-    """Return the proposal by which the root would start a new log with this folder's key."""
-    own = settings.public_log_keys()
-    for proposal in read_pending(transaction, state, at=datetime.now(UTC)).proposals:
-        if proposal.policy.log.origin != state.policy.log.origin and proposal.policy.log.key in own:
-            return proposal
-    return None
+def _awaits_new_log(settings: CoordinatorSettings, transaction: Transaction, state: LogState) -> bool:
+    """Whether the root is asked to start a new log with this folder's key."""
+    own, pending = settings.public_log_keys(), read_pending(transaction, state, at=datetime.now(UTC))
+    logs = (each.policy.log for each in pending.proposals)
+    return any(log.origin != state.policy.log.origin and log.key in own for log in logs)
 
 
 def other_log_key(settings: CoordinatorSettings) -> ExplainedError:

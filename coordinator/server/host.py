@@ -28,7 +28,6 @@ from quorumseal.rules.history import History, Logged
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state import LogState
 from quorumseal.seams.calls import CallHandler, JobAdmission
-from quorumseal.wire.link import Published
 
 _ENTRIES_AT_ONCE: Final = 100
 
@@ -37,9 +36,11 @@ class CoordinatorHost:
     """An ``OutletHost`` for several services, each in a thread of its own."""
 
     def __init__(self, writer: Writer, publisher: Publisher, settings_file: Path) -> None:
-        self.settings_file, self._writer, self._publisher = settings_file, writer, publisher
+        self.settings_file, self._writer, self._shelf = settings_file, writer, publisher.shelf
         self._grown, self._seen = threading.Condition(), threading.local()
-        self._shelf = publisher.shelf
+        self.published, self.has_published = publisher.get_published, publisher.has_published
+        self.recall, self.remember = publisher.shelf.recall, publisher.shelf.remember
+        self.put_beside = publisher.put_beside
         self.handlers: dict[str, CallHandler] = {}
         self.job_admission: JobAdmission | None = None
         writer.watch(self._wake)
@@ -100,24 +101,12 @@ class CoordinatorHost:
             found = transaction.read_entries(start, start + _ENTRIES_AT_ONCE, max_bytes=MAX_DOCUMENT_BYTES)
         return [Logged(position=start + index, entry=read_entry(data)) for index, data in enumerate(found)]
 
-    def published(self, request: str | None) -> Published:
-        return self._publisher.get_published(request)
-
     def renew_status(self, max_age: timedelta) -> None:
         self._writer.run(lambda batch: batch.step.renew_status(max_age)).result()
-
-    def has_published(self, request: str) -> bool:
-        return self._publisher.has_published(request)
 
     def proposals(self) -> Sequence[Proposal]:
         with self._writer.storage.reading() as transaction:
             return [each.proposal for each in load_papers(transaction).proposals.values()]
-
-    def recall(self, add_on: str, name: str) -> bytes | None:
-        return self._shelf.recall(add_on, name)
-
-    def remember(self, add_on: str, name: str, data: bytes | None) -> None:
-        self._shelf.remember(add_on, name, data)
 
     def answer_calls(self, add_on: str, handler: CallHandler) -> None:
         self.handlers[add_on] = handler
@@ -128,9 +117,6 @@ class CoordinatorHost:
     def expect(self, add_on: str) -> None:
         with self._grown:
             self._shelf.expected |= {add_on}
-
-    def put_beside(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
-        self._publisher.put_beside(add_on, release, files)
 
     def report(self, add_on: str, about: str, trouble: ExplainedError | None) -> bool:
         before = self._shelf.troubles.get((add_on, about))

@@ -2,5 +2,6 @@
 """The files of a release, on the machine of whoever asks: never through the coordinator.
 
 ``digests`` hashes them.  For a signer, ``finder`` looks for those that a request names, ``downloads`` gets
-those that are elsewhere, and ``manifests`` tells an image that poses as a file.
+those that are elsewhere, and ``manifests`` tells an image that poses as a file.  ``beside`` writes what
+add-ons publish with a bundle.
 """

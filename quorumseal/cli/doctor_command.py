@@ -17,7 +17,7 @@ from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.words import count_text
-from quorumseal.value import Value
+from quorumseal.value import Value, plain
 
 ABOUT: Final = """\
 Try everything that an agent or a coordinator needs, and say what to do about
@@ -62,8 +62,7 @@ def run(arguments: Namespace) -> int:
     examined = {program.name: _examine(program, folder) for program, folder in _find(arguments)}
     healthy = all(each.mark is not Mark.ALARM for found in examined.values() for each in found)
     if arguments.json:
-        plain = {name: [_diagnosis_json(each) for each in found] for name, found in examined.items()}
-        print_json({"healthy": healthy, **plain})
+        print_json({"healthy": healthy, **{name: plain(found) for name, found in examined.items()}})
     else:
         for name, found in examined.items():
             _draw(name, found)
@@ -111,7 +110,3 @@ def _draw(name: str, found: Sequence[Diagnosis]) -> None:
             screen.command(f"{GAP}{GAP}{each.next_step.rstrip('.:')}:", each.command)
         elif each.next_step:
             screen.add(each.next_step, indent=GAP)
-
-
-def _diagnosis_json(found: Diagnosis) -> dict[str, str]:
-    return {"mark": found.mark, "says": found.says, "next_step": found.next_step, "command": found.command}

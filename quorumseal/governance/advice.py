@@ -8,10 +8,10 @@ from typing import Final
 from quorumseal.governance.defaults import MIN_PEOPLE_IN_LARGE_TEAM, members_by_role
 from quorumseal.governance.plan import witness_owner
 from quorumseal.governance.seats import asking_in_vain, can_be_filled, indispensable, rules_for
-from quorumseal.governance.words import all_of, expiry_text, people_text
+from quorumseal.governance.words import all_of, expiry_text
 from quorumseal.kernel.policy import Action, Policy, Root, Rule
 from quorumseal.kernel.quorum import count_seats
-from quorumseal.terminal.words import names_text
+from quorumseal.terminal.words import count_text, names_text
 
 RENEWAL_NOTICE: Final = timedelta(days=60)
 
@@ -86,7 +86,8 @@ def _break_glasses(policy: Policy) -> Iterator[str]:
             each for each in rules_for(Action.RELEASE, policy.rules) if each.products & rule.products
         ):
             if _people_needed(rule) >= _people_needed(full):
-                yield f"Break-glass needs {people_text(rule.quorum)}, no fewer than a release"
+                people = count_text(count_seats(rule.quorum), "person", "people")
+                yield f"Break-glass needs {people}, no fewer than a release"
             elif len(policy.persons) >= MIN_PEOPLE_IN_LARGE_TEAM and len(rule.quorum) == 1 < len(full.quorum):
                 yield f"People of one role can release {_products(rule)} by break-glass"
 

@@ -5,8 +5,9 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from quorumseal.governance.mistakes import mistake, unsafe
 from quorumseal.governance.plan import EVERYONE
+from quorumseal.governance.seats import rules_for
 from quorumseal.governance.words import all_of
-from quorumseal.kernel.policy import Action, Policy, Rule
+from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import load_key
 from quorumseal.proofs.strict_json.document import canonical_json
@@ -62,7 +63,8 @@ def check_needed(names: frozenset[str], needed: int, policy: Policy) -> None:
     if machines := names & terms_of(policy).job_machines:
         raise mistake(f"{min(machines)} can hold no share: the coordinator has its keys")
     holders = [each for each in policy.signers if each.name in names]
-    roles = {need.role for rule in _release_rules(policy) if len(rule.quorum) > 1 for need in rule.quorum}
+    releases = rules_for(Action.RELEASE, policy.rules)
+    roles = {need.role for rule in releases if len(rule.quorum) > 1 for need in rule.quorum}
     groups = {f"in {role}": [role in each.roles for each in holders] for role in sorted(roles - {EVERYONE})}
     groups["with passkeys"] = [any(key.is_passkey for key in each.keys) for each in holders]
     for group, members in groups.items():
@@ -79,7 +81,7 @@ def warn_of_holders(earlier: Sequence[Policy], policy: Policy) -> Iterator[str]:
         return
     if len(holders.one_administrator) >= holders.needed:
         yield f"Who administers the machines of {all_of(holders.one_administrator)} could sign alone"
-    seats = max((count_seats(rule.quorum) for rule in _release_rules(policy)), default=0)
+    seats = max((count_seats(rule.quorum) for rule in rules_for(Action.RELEASE, policy.rules)), default=0)
     if holders.needed < seats:
         yield f"{holders.needed} holders could sign what takes {seats} people to approve"
     if was is None or was.key != holders.key:
@@ -114,10 +116,6 @@ def find_old_shares(policies: Sequence[Policy], key: str) -> tuple[tuple[str, ..
 def _holding_agents(policy: Policy) -> frozenset[AgentKey]:
     holders = terms_of(policy).holders
     return frozenset(agents_of(holders.names if holders else (), policy))
-
-
-def _release_rules(policy: Policy) -> list[Rule]:
-    return [each for each in policy.rules if each.action is Action.RELEASE]
 
 
 def _has_signed(agent: AgentKey, signature: bytes, message: bytes) -> bool:

@@ -9,8 +9,9 @@ from quorumseal.kernel.entries import Outcome, heads_of
 from quorumseal.kernel.signers import Key
 from quorumseal.rules.blocks import MAX_VOTE_TIME, all_blocks
 from quorumseal.rules.history import History
+from quorumseal.rules.outcomes import head_before
 from quorumseal.rules.policies import all_policies
-from quorumseal.rules.state import LogState, head_at, outcomes_of
+from quorumseal.rules.state import LogState, outcomes_of
 from quorumseal.rules.terms import terms_of
 from quorumseal.value import Value
 
@@ -32,7 +33,7 @@ class Memory(Value):
     """When somebody first spoke against each blocked key."""
 
     def head_before(self, instant: datetime) -> str:
-        return head_at(instant, self.state, self.history)
+        return head_before(instant, self.state.inherited, self.history, self.state.size)
 
 
 def owners_in(history: History) -> Owners:

@@ -8,7 +8,7 @@ from typing import Final
 from quorumseal.governance.memory import Owners
 from quorumseal.governance.plan import ANYBODY, EVERYONE
 from quorumseal.kernel.policy import Root, Rule
-from quorumseal.kernel.quorum import Need, count_seats
+from quorumseal.kernel.quorum import Need
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.calendar import Calendar, WorkingTime
 from quorumseal.rules.state import LogState
@@ -106,10 +106,6 @@ def some_of(threshold: int, names: Sequence[str]) -> str:
     if threshold == len(names):
         return all_of(names) + (" together" if threshold > 1 else " alone")
     return f"any {threshold} of {all_of(names)}"
-
-
-def people_text(quorum: Sequence[Need]) -> str:
-    return count_text(count_seats(quorum), "person", "people")
 
 
 def span_text(span: timedelta | WorkingTime) -> str:

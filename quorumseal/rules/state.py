@@ -26,7 +26,7 @@ from quorumseal.rules.cases import Case, Declared, load_case
 from quorumseal.rules.declarations import check_declaration
 from quorumseal.rules.history import History, Logged, Store
 from quorumseal.rules.notes import Block
-from quorumseal.rules.outcomes import Inheritance, head_before, list_outcomes, list_revocations
+from quorumseal.rules.outcomes import Inheritance, list_outcomes, list_revocations
 from quorumseal.rules.policies import LoggedPolicy, find_first_position, load_policy, read_root
 from quorumseal.rules.statements import check_new, check_statement, open_declaration
 from quorumseal.rules.terms import Terms, terms_of
@@ -281,11 +281,6 @@ def outcomes_of(state: LogState, history: History, *, before: int | None = None)
 def revocations_of(state: LogState, history: History, product: str | None = None) -> tuple[Outcome, ...]:
     """Return the outcomes that revoke or hold, also those that have lapsed."""
     return list_revocations(state.inherited, history, state.size, product)
-
-
-def head_at(instant: datetime, state: LogState, history: History) -> str:
-    """Return the head just before an instant, such as that of a theft."""
-    return head_before(instant, state.inherited, history, state.size)
 
 
 class Snapshot(Document):

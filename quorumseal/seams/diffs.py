@@ -87,9 +87,8 @@ def show_diff(drawn: str, form: DiffForm, stream: TextIO) -> object:
 
 def _page(text: str, stream: TextIO) -> None:
     if stream.isatty() and os.environ.get("TERM") != "dumb":
-        with suppress(
-            OSError, ValueError, IndexError, subprocess.CalledProcessError
-        ):  # without a pager, the terminal scrolls
+        # Without a pager, the terminal scrolls.
+        with suppress(OSError, ValueError, IndexError, subprocess.CalledProcessError):
             subprocess.run(  # noqa: S603 - the user's own choice
                 shlex.split(os.environ.get("PAGER", "less -R")),
                 input=text.encode(),

@@ -138,11 +138,7 @@ def touched_since(position: int, state: LogState, history: History) -> Iterator[
         yield from labelled_cases(history, labels.released(product))
     for before in history.find(labels.POLICIES, newest=1, before=position):
         old, new = LoggedPolicy.of(before.position, before.entry).policy, state.policy
-        if (old.revoked_keys, old.release_keys, old.log.origin) != (
-            new.revoked_keys,
-            new.release_keys,
-            new.log.origin,
-        ):
-            yield from (
-                each for each in labelled_cases(history, labels.COMMITS) if each.request.action.releases
-            )
+        has_other_keys = (old.revoked_keys, old.release_keys) != (new.revoked_keys, new.release_keys)
+        if has_other_keys or old.log.origin != new.log.origin:
+            cases = labelled_cases(history, labels.COMMITS)
+            yield from (each for each in cases if each.request.action.releases)

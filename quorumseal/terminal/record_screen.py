@@ -78,9 +78,13 @@ def draw_review(
 def draw_verdict(screen: Screen, record: Record, viewer: Viewer) -> None:
     """Draw how a release stands, and each other request about it that is open."""
     screen.say(*verdict_line(record, viewer))
+    _draw_other_requests(screen, record, viewer)
+
+
+def _draw_other_requests(screen: Screen, record: Record, viewer: Viewer, *, indent: str = "") -> None:
     for request in record.requests:
         if request.is_open and (request.digest != record.main or record.verdict.state is not State.WAITING):
-            screen.say(*request_line(record, request, viewer))
+            screen.say(*request_line(record, request, viewer), indent=indent)
 
 
 def draw_next(screen: Screen, record: Record, viewer: Viewer) -> None:
@@ -100,11 +104,7 @@ def draw_list(screen: Screen, records: Sequence[Record], viewer: Viewer) -> None
         if concerns and mark is Mark.WAITING:
             words += f"; {count_text(concerns, 'warning')}"
         screen.item(name.ljust(width), words, mark=mark, indent="")
-        for request in record.requests:
-            if request.is_open and (
-                request.digest != record.main or record.verdict.state is not State.WAITING
-            ):
-                screen.say(*request_line(record, request, viewer), indent=GAP)
+        _draw_other_requests(screen, record, viewer, indent=GAP)
 
 
 def draw_seats(screen: Screen, request: RequestRecord, viewer: Viewer, *, with_reasons: bool = False) -> None:

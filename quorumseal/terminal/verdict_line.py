@@ -181,11 +181,9 @@ def _commands_for(step: NextStep, record: Record, viewer: Viewer) -> Iterator[tu
             is_quiet and step.request and viewer.name == record.request(step.request).requester
         ):
             yield f"Remind {names_text(step.who, limit=3)}:", "remind", ""
-        case Task.DECIDE | Task.WITNESS:
-            yield "Wait for it:", "wait", ""
         case Task.VETO if is_mine:
             yield "To veto it:", "reject", " --why TEXT"
-        case Task.VETO:
+        case Task.DECIDE | Task.WITNESS | Task.VETO:
             yield "Wait for it:", "wait", ""
         case Task.RATIFY if is_mine:
             yield "Ask the full quorum to ratify it:", "start", ""
@@ -193,5 +191,3 @@ def _commands_for(step: NextStep, record: Record, viewer: Viewer) -> Iterator[tu
             yield "Say what happened:", "report", " --why TEXT"
         case Task.ASK_AGAIN if is_mine:
             yield "Ask again for the same files:", "start", ""
-        case _:
-            pass  # somebody else's task

@@ -96,14 +96,8 @@ def find_same_request(agent: Agent, wish: Wish, draft: Request) -> Request | Non
         why = attached[notes.reason].content.decode(errors="replace") if notes.reason else None
         evidence = {named.name: attached[named.attachment].content for named in notes.evidence}
         said = set(each.artifacts), each.waivers, each.lifts, notes.download, why, evidence
-        if said == (
-            set(draft.artifacts),
-            draft.waivers,
-            draft.lifts,
-            wish.download,
-            wish.why,
-            wish.evidence,
-        ) and (wish.deadline is None or _has_deadline(agent, each, notes, wish.deadline)):
+        wished = set(draft.artifacts), draft.waivers, draft.lifts, wish.download, wish.why, wish.evidence
+        if said == wished and (wish.deadline is None or _has_deadline(agent, each, notes, wish.deadline)):
             return each
     return None
 

@@ -6,8 +6,8 @@ import pytest
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status import open_status
+from quorumseal.rules.outcomes import head_before
 from quorumseal.rules.standing import Condition, open_whole_release, standing_of
-from quorumseal.rules.state import head_at
 from quorumseal.value import replace
 from tests.kernel.answers import OK
 from tests.rules.attempts import asks, verdict
@@ -110,7 +110,7 @@ def test_a_revoked_key_voids_what_needed_it_after_the_theft(stolen: str, new_log
     without = office.approve(office.ask("bob", version="4"), "dan carol alice")
     office.look("bob")
     perhaps_lose_the_log(3)
-    revoke_key(office, stolen, head_at(theft, office.state, office.store))
+    revoke_key(office, stolen, head_before(theft, office.state.inherited, office.store, office.state.size))
     found = [condition(office, each) for each in (before, just_before, after, without)]
     assert found == [Condition.GOOD, Condition.GOOD, Condition.REVOKED_KEY, Condition.GOOD]
     assert (asks(office, "bob", version="3"), asks(office, "bob", version="2")) == (
@@ -152,7 +152,7 @@ def test_no_release_gets_before_a_theft_by_the_dates_of_its_entries() -> None:
     office.force("statement", approval("alice", thiefs, theft + MINUTE, ROLES).to_json(), thiefs)
     office.force("commit", None, thiefs)
     office.release("3")  # held back since before the theft: its head would cover the thief's
-    assert head_at(theft, office.state, office.store) == head
+    assert head_before(theft, office.state.inherited, office.store, office.state.size) == head
 
 
 def test_a_whole_release_is_stopped_by_its_bytes_although_none_are_at_hand() -> None:

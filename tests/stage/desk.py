@@ -46,7 +46,7 @@ class Desk(Office):
         super().__init__(**changes)
         self.database, self.mark, self.keys = database, folder / "mark", ["log"]
         self.clock_error = timedelta(0)
-        self.failures: list[Exception] = []
+        self._started: list[Writer] = []
         self._writers: list[Writer] = []
         self.writer = self.start()
         if error := self.writer.run(lambda batch: batch.step.adopt(founding(**changes))).exception():
@@ -65,9 +65,9 @@ class Desk(Office):
             lambda: [*map(secret, self.keys)],
             clock=clock,
             high_water_mark=self.mark if has_mark else None,
-            on_failure=self.failures.append,
         )
         self._writers.append(writer)
+        self._started.append(writer)
         writer.start()
         return writer
 
@@ -115,7 +115,7 @@ class Desk(Office):
         stored = [entry for page in self.pages() for entry in page.entries]
         assert stored == [each.entry.data for each in self.store.entries]
         assert self.head.checkpoint == self.checkpoint()
-        assert not self.failures
+        assert not any(each.failure for each in self._started)
 
 
 class _DeskClock(LogClock):

@@ -9,6 +9,7 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import grpc
 import pytest
@@ -150,11 +151,13 @@ def test_answers_that_nobody_reads_do_not_pile_up(tmp_path: Path, monkeypatch: p
 
 
 @pytest.mark.slow
-def test_a_caller_who_hangs_up_queues_no_more_work_than_they_have_turns(served: Served) -> None:
+def test_a_caller_who_hangs_up_queues_no_more_work_than_they_have_turns(
+    served: Served, monkeypatch: pytest.MonkeyPatch
+) -> None:
     is_free = threading.Event()
     served.callback(is_free.set)
     served.writer.run(lambda _: is_free.wait())
-    works = served.writer.counters.works
+    monkeypatch.setattr(served.writer, "run", queued := Mock(wraps=served.writer.run))
     asked = wire.StartRequest(statement=write_envelope(sign(served.draft(), "rita"))).SerializeToString()
     call: Any = served.channel().unary_unary(f"/{SERVICE}/Start")
     for _ in range(12):
@@ -162,7 +165,7 @@ def test_a_caller_who_hangs_up_queues_no_more_work_than_they_have_turns(served: 
     wait_until(lambda: served.api.calls_in_progress == 0)
     is_free.set()
     served.writer.run(lambda _: None).result()
-    assert served.writer.counters.works - works <= 4 + 2 + 3, "dan's, this test's, and membership's"
+    assert queued.call_count <= 4 + 2 + 3, "dan's, this test's, and membership's"
 
 
 @pytest.mark.slow

@@ -49,11 +49,12 @@ def test_what_was_acknowledged_is_there_after_a_restart_and_the_work_goes_on(des
 
 
 def test_what_waits_shares_one_commit_and_a_repetition_is_one_entry(desk: Desk) -> None:
-    drafts, before = [desk.draft(version=f"1.{number}") for number in range(5)], desk.writer.counters.batches
+    drafts, heads = [desk.draft(version=f"1.{number}") for number in range(5)], list[object]()
+    desk.writer.watch(heads.append)
     with one_batch(desk):
         answers = [send(desk, each) for each in drafts * 2]
     assert not any(each.exception() for each in answers)
-    assert desk.writer.counters.batches == before + 1
+    assert len(heads) == 1
     assert len(desk.head.state.open) == desk.head.state.size - desk.state.size == 5
 
 
@@ -118,7 +119,7 @@ def test_a_writer_that_cannot_go_on_says_so_and_lets_no_caller_wait(desk: Desk) 
     desk.writer.watch(lambda _: [][0])
     with refuses("coordinator.closing"):
         send(desk, desk.draft()).result()
-    assert [type(each) for each in desk.failures] == [IndexError]
+    assert isinstance(desk.writer.failure, IndexError)
     assert not desk.writer.is_serving
 
 

@@ -75,7 +75,6 @@ def test_a_published_cosignature_verifies_with_its_published_key() -> None:
     (found,) = read_cosignatures(PUBLISHED, [witness, BY_CAROL])
     assert found.cosigner == witness
     assert found.at == datetime(2026, 5, 23, 21, 50, 24, tzinfo=UTC)
-    assert found.line.encode() in PUBLISHED
 
 
 @for_each_row("place", ["size", "root", "time", "signature"])
@@ -109,8 +108,8 @@ def test_a_cosignature_covers_header_time_and_checkpoint() -> None:
 def test_a_cosignature_is_read_back_with_its_witness_time_and_line() -> None:
     mine, theirs = by(CAROL, NAME), by(DAVE, BY_DAVE.name, at=AT + timedelta(minutes=1))
     assert read(mine, theirs) == (
-        Cosignature(cosigner=BY_CAROL, at=AT, line=mine),
-        Cosignature(cosigner=BY_DAVE, at=AT + timedelta(minutes=1), line=theirs),
+        Cosignature(cosigner=BY_CAROL, at=AT),
+        Cosignature(cosigner=BY_DAVE, at=AT + timedelta(minutes=1)),
     )
 
 
@@ -172,9 +171,7 @@ def test_a_time_that_no_calendar_can_write_is_refused(seconds: int) -> None:
 
 def test_a_witness_that_cosigned_twice_counts_once_with_its_earlier_time() -> None:
     earlier, later = by(CAROL, NAME), by(CAROL, NAME, at=AT + timedelta(hours=1))
-    assert (
-        read(later, earlier) == read(earlier, later) == (Cosignature(cosigner=BY_CAROL, at=AT, line=earlier),)
-    )
+    assert read(later, earlier) == read(earlier, later) == (Cosignature(cosigner=BY_CAROL, at=AT),)
 
 
 def test_two_keys_under_one_name_count_as_one_witness() -> None:
