@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the operator's commands do.  A server that runs on the same database notices it within a second."""
 
-import secrets
 from datetime import datetime
 
 from coordinator.membership.papers import (
@@ -20,7 +19,7 @@ from quorumseal.proofs.strict_json.values import check_name, cut_to_milliseconds
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state import LogState
 from quorumseal.value import replace
-from quorumseal.wire.invitations import CODE_BYTES, Invitation, read_addresses
+from quorumseal.wire.invitations import Invitation, read_addresses
 from quorumseal.wire.link import Pending
 
 
@@ -45,7 +44,6 @@ def invite(
         name=check_name(name),
         organisation=organisation,
         address=",".join(read_addresses(address)),
-        code=secrets.token_bytes(CODE_BYTES),
         fingerprint=fingerprint,
     )
     withdraw(transaction, name)

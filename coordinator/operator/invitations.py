@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Invitations to the coordinator of a folder, and how they are shown."""
 
-import os
 from collections.abc import Iterable
 from datetime import UTC, datetime
 from typing import Final
@@ -13,7 +12,7 @@ from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Transaction
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen
-from quorumseal.wire.invitations import CODE_BYTES, Invitation, certificate_fingerprint
+from quorumseal.wire.invitations import Invitation, certificate_fingerprint
 
 SECRET_WARNING: Final = f"It is secret, and works once within {INVITATION_LIFETIME.days} days."
 
@@ -47,11 +46,7 @@ def direct_members(settings: CoordinatorSettings, names: Iterable[str]) -> dict[
     fingerprint = _fingerprint(settings)
     return {
         name: Invitation(
-            name=name,
-            organisation=settings.organisation,
-            address=settings.address,
-            code=os.urandom(CODE_BYTES),
-            fingerprint=fingerprint,
+            name=name, organisation=settings.organisation, address=settings.address, fingerprint=fingerprint
         )
         for name in names
     }

@@ -5,10 +5,11 @@ from collections.abc import Sequence
 from typing import Final
 
 from quorumseal.kernel.statements import Request, Statement
+from quorumseal.proofs.signatures.encodings import Base64
+from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import require
 from quorumseal.rules.notes import attachments_of, request_notes
-from quorumseal.value import Value
 
 SALT_BYTES: Final = 16
 MAX_ATTACHED_BYTES: Final = 16 << 20
@@ -17,10 +18,10 @@ MAX_TEXT_BYTES: Final = 256 << 10
 """Of an attachment that is no evidence: a reason, a report, or findings."""
 
 
-class Attachment(Value):
+class Attachment(JsonObject):
     """Bytes that a statement names by their digest.  They can be erased, and the digest betrays nothing."""
 
-    data: bytes
+    data: Base64
     """A salt, then the content."""
 
     @classmethod

@@ -24,7 +24,7 @@ from quorumseal.rules.proposals import Proposal
 from quorumseal.wire.allowance import COMMAND_SECONDS, Allowance
 from quorumseal.wire.channels import PATIENCE_SECONDS, Channels
 from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint, read_addresses
-from quorumseal.wire.link import Link, LogPage, Pending, Published, Undelivered
+from quorumseal.wire.link import LogPage, Pending, Published, Undelivered
 from quorumseal.wire.messages import (
     MAX_DIGESTS_PER_CALL,
     MAX_WAIT_SECONDS,
@@ -169,7 +169,7 @@ def connect(
     *,
     patience: float = PATIENCE_SECONDS,
     allowance: Allowance | None = None,
-) -> Link:
+) -> Connection:
     """Return a link at once; its calls reach whichever of the addresses serves."""
     return Connection(
         Channels(address, certificate_pem, organisation, agent_key, patience, allowance or Allowance())
@@ -178,15 +178,11 @@ def connect(
 
 def fetch_needs_signing_key(invitation: Invitation, certificate_pem: bytes | None) -> bool:
     """Ask whether the invitation is a signer's or an auditor's; refuse one that is used or over."""
-    channels = Channels(
-        invitation.address,
-        certificate_pem,
-        invitation.organisation,
-        invitation.key,
-        PATIENCE_SECONDS,
-        Allowance(COMMAND_SECONDS),
+    address, organisation = invitation.address, invitation.organisation
+    link = connect(
+        address, certificate_pem, organisation, invitation.key, allowance=Allowance(COMMAND_SECONDS)
     )
-    with closing(Connection(channels)) as connection:
+    with closing(link) as connection:
         return connection.needs_signing_key()
 
 

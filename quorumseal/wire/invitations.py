@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """An invitation is one line: ``alice@acme@coordinator.acme.example:7443/aoBkB9jt…``."""
 
+import os
 import re
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from contextlib import suppress
@@ -30,7 +31,7 @@ class Invitation(Value):
     organisation: str
     address: str
     """``HOST:PORT``, or several with commas."""
-    code: bytes = field(repr=False)
+    code: bytes = field(default_factory=lambda: os.urandom(CODE_BYTES), repr=False)
     """Sixteen random bytes, the seed of a key.  The coordinator keeps only its public half."""
     fingerprint: bytes = b""
     """Of the coordinator's certificate; empty if a public authority issued it."""

@@ -2,9 +2,12 @@
 """What an agent asks of its coordinator.  Every answer is unverified."""
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from typing import Final, Protocol
+from typing import Annotated, Final, Protocol, TypeAlias
 
+from quorumseal.proofs.log.merkle import HASH_SIZE
 from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.encodings import Base64, decode_base64, encode_base64
+from quorumseal.proofs.strict_json.objects import JsonObject, text_format
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
 from quorumseal.value import Value
@@ -12,16 +15,26 @@ from quorumseal.value import Value
 _FULL_PAGE_BYTES: Final = 1 << 20
 
 
-class LogPage(Value):
+def split_hashes(data: bytes) -> tuple[bytes, ...]:
+    return tuple(data[start : start + HASH_SIZE] for start in range(0, len(data), HASH_SIZE))
+
+
+_JOINED: Final = text_format(
+    lambda text: split_hashes(decode_base64(text)), lambda hashes: encode_base64(b"".join(hashes))
+)
+Hashes: TypeAlias = Annotated[tuple[bytes, ...], _JOINED]
+
+
+class LogPage(JsonObject):
     """Some entries of one log."""
 
     origin: str
     start: int
     """The index of the first entry, in that log."""
-    entries: tuple[bytes, ...]
-    frontier: tuple[bytes, ...] = ()
+    entries: tuple[Base64, ...]
+    frontier: Hashes = ()
     """Of the tree before ``start``: with it, a checkpoint that does not fit proves a fork."""
-    checkpoint: bytes = b""
+    checkpoint: Base64 = b""
     """Signed; only the last page of a log has one."""
     is_last: bool
     """No page follows, of this log or of a next one."""

@@ -7,23 +7,24 @@ It has one item on each line, so a log of any length is read in little memory.  
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from io import BufferedReader
-from typing import Final, TypeAlias, assert_never
+from typing import Final, TypeAlias
 
 from quorumseal.cli.files import creating_file, open_plain_file
 from quorumseal.cli.refusals import ExplainedError
-from quorumseal.proofs.log.merkle import HASH_SIZE, Frontier
+from quorumseal.proofs.log.merkle import Frontier
 from quorumseal.proofs.log.note import Checkpoint, open_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.proofs.signatures.encodings import decode_base64, encode_base64
+from quorumseal.proofs.signatures.encodings import Base64
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.document import JsonValue, canonical_json, read_json
 from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.refusal import FormatError, ProofError, Refusal
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import Value
-from quorumseal.wire.link import LogPage
+from quorumseal.wire.link import Hashes, LogPage
 
 FIRST_LINE: Final = b'{"_type":"https://quorumseal.dev/parcel/v1"}\n'
 _LAST_LINE: Final = b'{"item":"end"}\n'
@@ -39,24 +40,31 @@ class SignedItem(Value):
     is_enrolment: bool = False
 
 
-class Cosigned(Value):
+class Cosigned(JsonObject):
     """A checkpoint with a witness's line."""
 
-    note: bytes
+    note: Base64
 
 
-class ForkProof(Value):
+class ForkProof(JsonObject):
     """Two checkpoints that the log's key signed, and what shows that no log has both."""
 
-    smaller: bytes
-    larger: bytes
-    frontier: tuple[bytes, ...]
+    smaller: Base64
+    larger: Base64
+    frontier: Hashes
     """Of the larger tree, at the size of the smaller."""
-    leaves: tuple[bytes, ...]
+    leaves: Hashes
     """The hashes of its entries from there on."""
 
 
 Item: TypeAlias = LogPage | Attachment | Proposal | SignedItem | Cosigned | ForkProof
+_KINDS: Final[dict[str, type[LogPage | Attachment | Proposal | Cosigned | ForkProof]]] = {
+    "page": LogPage,
+    "attachment": Attachment,
+    "proposal": Proposal,
+    "cosignature": Cosigned,
+    "fork": ForkProof,
+}
 
 
 def check_fork_proof(
@@ -110,69 +118,15 @@ def _damaged(path: str) -> ExplainedError:
 
 
 def _write_item(item: Item) -> dict[str, JsonValue]:
-    match item:
-        case LogPage():
-            return {
-                "item": "page",
-                "origin": item.origin,
-                "start": item.start,
-                "entries": [encode_base64(entry) for entry in item.entries],
-                "frontier": encode_base64(b"".join(item.frontier)),
-                "checkpoint": encode_base64(item.checkpoint),
-                "is_last": item.is_last,
-            }
-        case Attachment():
-            return {"item": "attachment", "data": encode_base64(item.data)}
-        case Proposal():
-            return {"item": "proposal", **item.to_json()}
-        case SignedItem():
-            return {"item": "enrolment" if item.is_enrolment else "statement", **item.envelope.to_json()}
-        case Cosigned():
-            return {"item": "cosignature", "note": encode_base64(item.note)}
-        case ForkProof():
-            return {
-                "item": "fork",
-                "smaller": encode_base64(item.smaller),
-                "larger": encode_base64(item.larger),
-                "frontier": encode_base64(b"".join(item.frontier)),
-                "leaves": encode_base64(b"".join(item.leaves)),
-            }
-        case _:
-            assert_never(item)
+    if isinstance(item, SignedItem):
+        return {"item": "enrolment" if item.is_enrolment else "statement", **item.envelope.to_json()}
+    return {"item": next(name for name, kind in _KINDS.items() if isinstance(item, kind)), **item.to_json()}
 
 
 def _read_item(fields: Fields) -> Item:
-    match kind := fields.text("item"):
-        case "page":
-            return LogPage(
-                origin=fields.text("origin"),
-                start=fields.integer("start"),
-                entries=tuple(map(decode_base64, fields.texts("entries"))),
-                frontier=_read_hashes(fields, "frontier"),
-                checkpoint=decode_base64(fields.text("checkpoint")),
-                is_last=fields.flag("is_last"),
-            )
-        case "attachment":
-            return Attachment(data=decode_base64(fields.text("data")))
-        case "proposal":
-            return Proposal.read(fields)
-        case "statement" | "enrolment":
-            return SignedItem(envelope=Envelope.read(fields), is_enrolment=kind == "enrolment")
-        case "cosignature":
-            return Cosigned(note=decode_base64(fields.text("note")))
-        case "fork":
-            return ForkProof(
-                smaller=decode_base64(fields.text("smaller")),
-                larger=decode_base64(fields.text("larger")),
-                frontier=_read_hashes(fields, "frontier"),
-                leaves=_read_hashes(fields, "leaves"),
-            )
-    raise FormatError("this kind of item is unknown")
-
-
-def _read_hashes(fields: Fields, name: str) -> tuple[bytes, ...]:
-    return split_hashes(decode_base64(fields.text(name)))
-
-
-def split_hashes(data: bytes) -> tuple[bytes, ...]:
-    return tuple(data[start : start + HASH_SIZE] for start in range(0, len(data), HASH_SIZE))
+    name = fields.text("item")
+    if name in ("statement", "enrolment"):
+        return SignedItem(envelope=Envelope.read(fields), is_enrolment=name == "enrolment")
+    if name not in _KINDS:
+        raise FormatError("this kind of item is unknown")
+    return _KINDS[name].read(fields)

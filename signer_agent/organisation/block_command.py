@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """``quorumseal key block``."""
 
-import os
 from argparse import ArgumentParser, Namespace
 from collections.abc import Sequence
 
@@ -19,7 +18,7 @@ from quorumseal.rules.state import LogState
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.wire.invitations import CODE_BYTES, Invitation, certificate_fingerprint
+from quorumseal.wire.invitations import Invitation, certificate_fingerprint
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.organisation.screens import CARRY, open_screen
 from signer_agent.signing.statements import attach, check_draft, now, sign_and_send
@@ -127,7 +126,6 @@ def _invite(agent: Agent, name: str) -> Invitation:
         name=name,
         organisation=settings.organisation,
         address=settings.coordinator,
-        code=os.urandom(CODE_BYTES),
         fingerprint=certificate_fingerprint(certificate) if certificate else b"",
     )
 

@@ -11,8 +11,8 @@ from quorumseal.proofs.log.merkle import Frontier, leaf_hash
 from quorumseal.refusal import Refusal
 from quorumseal.rules.history import Logged, StoredLog
 from quorumseal.rules.state import LogState, read_snapshot, write_snapshot
-from quorumseal.wire.link import LogPage, cut_pages
-from quorumseal.wire.parcels import ForkProof, split_hashes
+from quorumseal.wire.link import LogPage, cut_pages, split_hashes
+from quorumseal.wire.parcels import ForkProof
 from signer_agent.replica.database import ReplicaFile
 from signer_agent.replica.troubles import damaged
 
