@@ -5,9 +5,16 @@ Python programs call ``quorumseal.verify()``, and catch ``quorumseal.Refusal``. 
 folders.
 """
 
+import sys
 from typing import TYPE_CHECKING
 
+if sys.version_info < (3, 11):  # noqa: UP036 - pip refuses such a Python, but a checkout can be run with any
+    sys.stderr.write("Quorumseal needs Python 3.11 or newer. In its checkout, install it with one:\n")
+    sys.stderr.write("  pipx install --python python3.11 .\n")
+    sys.exit(2)
+
 from quorumseal.refusal import Refusal
+from quorumseal.version import VERSION
 
 if TYPE_CHECKING:
     from quorumseal.consumer.verification import verify
@@ -22,5 +29,5 @@ else:
         return verify
 
 
-__version__ = "1.0.0rc1"
+__version__ = VERSION
 __all__ = ["Refusal", "verify"]

@@ -20,6 +20,7 @@ MEASUREMENTS = {  # its options, the programs that it needs, and words of its la
     "diffs": ("--only debug", "npm diff", "1 of 1 pairs agree"),
     "gate": ("", "", "processor seconds for each job"),
     "jobs": ("--help", "", "registry."),  # a whole run needs the registry
+    "older": ("--help", "", "exit"),  # a whole run needs the history
     "reading": ("--help", "", "answers.txt"),  # a whole run needs the registries
     "shares": ("", "", "2 of 3 holders sign"),
     "signers": ("--only own_repositories", "", "5 passed, 0 FAILED, 0 NOT RUN"),  # the gate runs the others

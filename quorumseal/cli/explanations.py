@@ -232,6 +232,9 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("caller.clock", "Your clock differs too much from its own, which says {at}", *_CLOCK),
     ("caller.clock", "Your clock differs too much from its own", *_CLOCK),
     ("caller.not_allowed", "An invitation is only for joining", "Go on:", "join"),
+    # No fact is shown: a hostile coordinator would name a package of its own.
+    ("caller.version", "The coordinator no longer serves this version of Quorumseal",
+     "Install the newest, from where you got this one: pipx install --force '.[agent]'"),
     ("caller.token", "It cannot read who calls", *_UPGRADE),
     ("message.malformed", "It cannot read what was sent", *_UPGRADE),
     ("message.unknown_field", "It is older than this program", "Ask its operator to upgrade it."),

@@ -30,7 +30,8 @@ def reading_settings(file: Path, table: str | None = None) -> Iterator[Fields]:
     except (FormatError, tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
         detail = error.facts["detail"] if isinstance(error, FormatError) else error
         reason = f"{as_word(str(file))} has a mistake: {visible(str(detail))}"
-        raise ExplainedError("usage.settings", reason, "Correct it, and run the command again.") from None
+        next_step = "Correct it; or if it is for a newer Quorumseal, install that."
+        raise ExplainedError("usage.settings", reason, next_step) from None
 
 
 def require_known_tables(file: Path, known: Collection[str]) -> None:

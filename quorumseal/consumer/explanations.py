@@ -18,7 +18,7 @@ _NEWEST_STATUS: Final = "Get {organisation}'s newest status.json, and name it wi
 # fmt: off
 EXPLANATIONS: Final = (
     ("format.unknown", "{document} is not {kind} of format 1",
-     "Check that you named the right file. If so, ask {organisation} for one of format 1."),
+     "Check that you named the right file. If so, install the newest Quorumseal: pipx install --force ."),
     ("format.malformed", "your trust file {trust} has a mistake ({detail})",
      "Correct it. The consumer's manual says what you may change."),
     ("format.malformed", "{document} is damaged ({detail})", _AGAIN),

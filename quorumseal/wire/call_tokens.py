@@ -16,6 +16,7 @@ from quorumseal.refusal import BadSignatureError, Refusal, require
 from quorumseal.value import Value, field
 
 CALL_HEADER: Final = "authorization"
+VERSION_HEADER: Final = "quorumseal-version"
 TOKEN_LIFETIME: Final = timedelta(hours=1)
 TOKEN_RENEWED_AFTER: Final = timedelta(seconds=10)
 """Agents make a new token after this time: it shows the caller's clock."""

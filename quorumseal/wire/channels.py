@@ -13,8 +13,9 @@ import grpc
 from quorumseal.cli.refusals import CoordinatorRefusal
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.refusal import Refusal
+from quorumseal.version import VERSION
 from quorumseal.wire.allowance import Allowance
-from quorumseal.wire.call_tokens import CALL_HEADER, TOKEN_RENEWED_AFTER, CallToken
+from quorumseal.wire.call_tokens import CALL_HEADER, TOKEN_RENEWED_AFTER, VERSION_HEADER, CallToken
 from quorumseal.wire.invitations import SERVER_NAME, read_addresses
 from quorumseal.wire.messages import SERVICE
 from quorumseal.wire.refusals import (
@@ -119,7 +120,7 @@ class Channels:
     def _attempt(self, channel: grpc.Channel, method: str, request: bytes, seconds: float) -> bytes:
         if (seconds := min(seconds, self.allowance.seconds_left)) <= 0:
             raise self.unreachable("slow")
-        metadata = ((CALL_HEADER, self._fresh_header()),)
+        metadata = ((CALL_HEADER, self._fresh_header()), (VERSION_HEADER, VERSION))
         try:
             call: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(f"/{SERVICE}/{method}")
             return call(request, seconds, metadata)
