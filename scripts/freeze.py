@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Freeze what this version writes, for all later ones to read.  Once for each version:
+
+    scripts/with-postgresql .venv/bin/python -m scripts.freeze
+
+Real commands make the files.  No key is kept: each comes from its public label.
+"""
+
+import io
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import uuid
+from contextlib import chdir, redirect_stdout
+from pathlib import Path
+from typing import Final
+from unittest.mock import patch
+
+import psycopg
+
+from quorumseal.cli.main import main as run_command
+from quorumseal.version import VERSION
+from tests.compatibility.frozen import write_agent_keys, write_test_key
+from tests.stage.team import OPERATOR, THREE, Team, gather
+
+_PROJECT: Final = Path(__file__).parents[1]
+_KEPT: Final = {
+    "consumer": ("consumer", "*"),
+    "coordinator": (f"{OPERATOR}/quorumseal-coordinator", "*.toml coordinator.db high-water-mark"),
+    "home": ("carol/.quorumseal", "agent.toml trust.json replica.sqlite* cosigned"),
+}
+
+
+def main() -> None:
+    target = _PROJECT / "tests/compatibility" / VERSION
+    if target.exists():
+        sys.exit(f"{VERSION} is frozen already, and what is frozen never changes.")
+    server = os.environ["QUORUMSEAL_TEST_POSTGRESQL"]
+    with tempfile.TemporaryDirectory() as machines, tempfile.TemporaryDirectory() as scratch:
+        frozen = Path(scratch)
+        with gather(Path(machines)) as team:
+            _found(team)
+            _release(team)
+            (frozen / "record.json").write_text(json.dumps(team.record("1.1", "carol"), indent=1) + "\n")
+            team.run("carol", f"fetch --log {frozen / 'log.parcel'}")
+            team.stop()
+            for name, (source, patterns) in _KEPT.items():
+                (frozen / name).mkdir()
+                for file in (
+                    each for part in patterns.split() for each in team.folder.glob(f"{source}/{part}")
+                ):
+                    shutil.copyfile(file, frozen / name / file.name)
+            (frozen / "postgresql.sql").write_text(_dump(team, server))
+        calls = ["build", "--exclude-source-info", "-o", str(frozen / "calls.binpb")]
+        subprocess.run([Path(sys.executable).with_name("buf"), *calls], cwd=_PROJECT, check=True)
+        shutil.copytree(frozen, target, copy_function=shutil.copyfile)
+    print(f"Frozen in {target}")
+
+
+def _found(team: Team) -> None:
+    signers = " ".join(f"--signer {name}={role}" for name, role in THREE.items())
+    line = f"coordinator init acme --product widget {signers} --address {team.address} --json"
+    with (
+        chdir(team.machine(OPERATOR)),
+        patch(
+            "coordinator.operator.new_folder.create_key_file", lambda to, _: write_test_key(Path(to), "log")
+        ),
+        redirect_stdout(io.StringIO()) as answer,
+    ):
+        run_command(line.split())
+    team.serve()
+    joining = []
+    for name, invitation in json.loads(answer.getvalue())["invitations"].items():
+        write_agent_keys(team.machine(name) / ".quorumseal", name)
+        joining.append(
+            team.spawn(name, f"join {invitation} --key .quorumseal/signing.key --no-at-login --yes")
+        )
+    for process in joining:
+        team.finish(process)
+    team.give("consumer", team.machine("alice") / ".quorumseal/trust.json")
+
+
+def _release(team: Team) -> None:
+    """1.0 stands, 1.1 is revoked, and 1.2 waits for carol."""
+    for version in ("1.0", "1.1"):
+        team.release(version)
+        team.publish(f"widget@{version}")
+    team.run("alice", "revoke widget@1.1 --why 'It loses data.' --yes")
+    for name in ("bob", "carol"):
+        if team.state("1.1") != "revoked":
+            team.run(name, "approve widget@1.1 --yes")
+    team.release("1.2", approvers="bob")
+    team.publish("--status")
+
+
+def _dump(team: Team, server: str) -> str:
+    name = f"quorumseal_{uuid.uuid4().hex}"
+    url = f"{server.rpartition('/')[0]}/{name}"
+    with psycopg.connect(server, autocommit=True) as admin:
+        admin.execute(f"CREATE DATABASE {name}")
+        try:
+            team.run(OPERATOR, "coordinator backup move.backup")
+            team.run(OPERATOR, f"coordinator restore move.backup --database {url}")
+            dump = subprocess.check_output(["pg_dump", "--inserts", "--no-owner", url], text=True)
+        finally:
+            admin.execute(f"DROP DATABASE {name} WITH (FORCE)")
+    # Without what only psql reads, or only some versions of the server.
+    return re.sub(r"(?m)^(--.*|\\.*|SET .*|)\n", "", dump)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,53 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The folders that ``scripts/freeze.py`` has written, one for each version, and the keys that they lack.
+
+These are test keys: the seed of each is the SHA-256 of its label, such as ``carol``.  They protect nothing.
+"""
+
+import hashlib
+import json
+import re
+import shutil
+from datetime import datetime, timedelta
+from pathlib import Path
+from typing import Final
+
+from coordinator.process.server_certificate import make_self_signed
+from quorumseal.keys.key_files import write_key_file
+from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
+from quorumseal.wire.invitations import SERVER_NAME
+from tests.stage.team import OPERATOR, Team
+
+FROZEN: Final = sorted(Path(__file__).parent.glob("[0-9]*"))
+
+
+def write_test_key(file: Path, label: str) -> None:
+    write_key_file(str(file), Ed25519PrivateKey(hashlib.sha256(label.encode()).digest()), None)
+
+
+def write_agent_keys(home: Path, name: str) -> None:
+    home.mkdir(mode=0o700, exist_ok=True)
+    write_test_key(home / "signing.key", name)
+    write_test_key(home / "agent.key", f"{name}/witness")
+
+
+def soon_after(frozen: Path) -> datetime:
+    """Return the instant at which tests read these files, whatever day it is."""
+    as_of = json.loads((frozen / "record.json").read_bytes())["as_of"]
+    return datetime.fromisoformat(as_of) + timedelta(minutes=10)
+
+
+def thaw(frozen: Path, team: Team) -> tuple[Path, Path]:
+    """Return a copy of the coordinator's folder and of carol's home, with keys, and the team's address."""
+    folder = shutil.copytree(frozen / "coordinator", team.machine(OPERATOR) / "quorumseal-coordinator")
+    home = shutil.copytree(frozen / "home", team.machine("carol") / ".quorumseal")
+    write_test_key(folder / "log.key", "log")
+    write_agent_keys(home, "carol")
+    tls = make_self_signed([SERVER_NAME])
+    (folder / "tls.key").touch(mode=0o600)
+    (folder / "tls.key").write_bytes(tls.key)
+    for file in (folder / "certificate.pem", home / "coordinator.pem"):
+        file.write_bytes(tls.certificate)
+    for file in (folder / "coordinator.toml", home / "agent.toml"):
+        file.write_text(re.sub(r'(?m)^(\w+ = ")127\.0\.0\.1:\d+', rf"\g<1>{team.address}", file.read_text()))
+    return folder, home

@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: Apache-2.0
+"""This version reads what each earlier one wrote.  There widget 1.0 stands, 1.1 is revoked, 1.2 is open."""
+
+import json
+import shutil
+import subprocess
+import sys
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+import quorumseal
+from quorumseal.cli.main import main
+from tests.compatibility.frozen import FROZEN, soon_after, thaw
+from tests.stage.later import set_clock
+from tests.stage.team import OPERATOR, Team
+from tests.verifier_go.programs import PROJECT, programs
+
+VERDICTS = [("1.0", 0, None), ("1.1", 4, "release.revoked")]
+each_version = pytest.mark.parametrize("frozen", FROZEN, ids=lambda folder: folder.name)
+
+
+def words_for(frozen: Path, version: str) -> list[str]:
+    file, trust = (str(frozen / "consumer" / name) for name in (f"widget-{version}.tar.gz", "trust.json"))
+    return ["verify", file, "--trust", trust, "--at", soon_after(frozen).isoformat(), "--json"]
+
+
+def fields_of(value: Any, path: str = "") -> set[str]:
+    """Return the path of each field, with its value unless that is the clock's or a sentence."""
+    if isinstance(value, dict | list):
+        items = value.items() if isinstance(value, dict) else enumerate(value)
+        return {path} | {each for name, inner in items for each in fields_of(inner, f"{path}.{name}")}
+    return {path if path.endswith((".as_of", ".says")) else f"{path} = {value!r}"}
+
+
+def test_this_version_is_frozen() -> None:
+    assert quorumseal.__version__ in [each.name for each in FROZEN], "see scripts/freeze.py"
+
+
+@each_version
+def test_no_private_key_is_frozen(frozen: Path) -> None:
+    assert [
+        each for each in frozen.rglob("*") if each.is_file() and b"PRIVATE KEY" in each.read_bytes()
+    ] == []
+
+
+@each_version
+@pytest.mark.parametrize(("version", "exit_code", "code"), VERDICTS)
+def test_its_bundles_status_and_trust_file_give_the_same_answers(
+    frozen: Path, version: str, exit_code: int, code: str | None, capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main(words_for(frozen, version)) == exit_code
+    assert json.loads(capsys.readouterr().out).get("code") == code
+
+
+@pytest.mark.slow
+@each_version
+def test_the_go_program_gives_them_too(frozen: Path, tmp_path_factory: pytest.TempPathFactory) -> None:
+    for version, exit_code, code in VERDICTS:
+        words = [str(programs(tmp_path_factory).verifier), *words_for(frozen, version)]
+        ended = subprocess.run(words, capture_output=True, check=False)
+        assert (ended.returncode, json.loads(ended.stdout).get("code")) == (exit_code, code)
+
+
+@pytest.mark.slow
+@each_version
+def test_its_calls_are_all_there_unchanged(frozen: Path) -> None:
+    words = [str(Path(sys.executable).with_name("buf")), "breaking", "--against", str(frozen / "calls.binpb")]
+    ended = subprocess.run(words, cwd=PROJECT, capture_output=True, text=True, check=False)
+    assert ended.returncode == 0, ended.stdout + ended.stderr
+
+
+@pytest.mark.slow
+@each_version
+def test_its_coordinator_and_home_go_on_with_the_open_release(frozen: Path, team: Team) -> None:
+    thaw(frozen, team)
+    shutil.copytree(frozen / "consumer", team.machine("consumer"), dirs_exist_ok=True)
+    team.build("1.2")
+    set_clock(team, soon_after(frozen) - datetime.now(UTC))
+    record = team.run("carol", f"show widget@1.1 --from {frozen / 'log.parcel'} --json", ends=None).json
+    assert fields_of(json.loads((frozen / "record.json").read_bytes())) <= fields_of(record["record"])
+    team.serve()
+    team.run("carol", "approve widget@1.2 --yes")
+    team.publish("widget@1.2", by="carol")
+    assert team.verify("1.2").exit == 0
+
+
+@pytest.mark.slow
+@each_version
+def test_its_postgresql_dump_is_served(frozen: Path, team: Team, postgresql_url: str) -> None:
+    """Only read: the server's clock cannot be set back to that day."""
+    import psycopg
+
+    with psycopg.connect(postgresql_url) as connection:
+        connection.execute((frozen / "postgresql.sql").read_bytes())
+    folder, home = thaw(frozen, team)
+    (folder / "coordinator.db").unlink()
+    settings = folder / "coordinator.toml"
+    settings.write_text(settings.read_text().replace('"coordinator.db"', f'"{postgresql_url}"'))
+    (home / "replica.sqlite").unlink()  # so all that carol shows has come from the dump
+    set_clock(team, soon_after(frozen) - datetime.now(UTC))
+    team.serve(OPERATOR)
+    assert fields_of(json.loads((frozen / "record.json").read_bytes())) <= fields_of(
+        team.record("1.1", "carol")
+    )

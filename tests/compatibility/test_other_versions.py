@@ -1,0 +1,76 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What is too new, too old or somebody else's is refused with the step that helps, and nothing is changed."""
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from quorumseal.cli.explanations import explain_to_member
+from quorumseal.cli.main import main
+from tests.compatibility.frozen import FROZEN, soon_after, thaw
+from tests.stage.served import Served, ask_raw, refusal_of, token_of
+from tests.stage.team import Team
+
+
+def contents_of(folder: Path) -> dict[Path, bytes]:
+    return {each: each.read_bytes() for each in folder.rglob("*") if each.is_file()}
+
+
+@pytest.mark.parametrize("name", ["widget@1.0.quorumseal.json", "status.json", "trust.json"])
+def test_a_file_of_a_later_format_says_what_to_install(
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.chdir(shutil.copytree(FROZEN[0] / "consumer", tmp_path / "consumer"))
+    Path(name).write_text(Path(name).read_text().replace('/v1"', '/v2"', 1))
+    files = "--trust trust.json --status status.json --bundle widget@1.0.quorumseal.json"
+    assert main(f"verify widget-1.0.tar.gz {files} --at {soon_after(FROZEN[0]).isoformat()}".split()) == 3
+    assert "pipx install --force . [format.unknown]" in " ".join(capsys.readouterr().err.split())
+
+
+@pytest.mark.parametrize(
+    ("name", "old", "new"), [("agent.toml", "name =", "later = true\nname ="), ("trust.json", "/v1", "/v2")]
+)
+def test_a_home_of_a_later_version_is_left_as_it_is(
+    name: str, old: str, new: str, team: Team, capsys: pytest.CaptureFixture[str]
+) -> None:
+    _, home = thaw(FROZEN[0], team)
+    (home / name).write_text((home / name).read_text().replace(old, new, 1))
+    before = contents_of(home)
+    assert main(["list", "--home", str(home)]) in (2, 3)
+    assert "a newer Quorumseal" in " ".join(capsys.readouterr().err.split())
+    assert contents_of(home) == before
+
+
+@pytest.mark.slow
+def test_an_agent_says_its_version_and_one_that_is_too_old_is_told_what_to_install(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with Served(str(tmp_path / "database")) as served:
+        for said in (), (("quorumseal-version", "dashboard"),), (("quorumseal-version", "2.0"),):
+            assert ask_raw(served, "GetPolicy", b"", (*token_of("dan"), *said))
+        monkeypatch.setattr("coordinator.grpc_api.callers.MIN_MAJOR_VERSION", 2)
+        assert refusal_of(ask_raw, served, "GetPolicy", b"").code == "caller.version"
+        refusal = refusal_of(served.link("dan").read_log, None, 0)
+        assert "pipx install --force '.[agent]'" in explain_to_member(refusal).next_step
+        monkeypatch.setattr("quorumseal.wire.channels.VERSION", "2.0.0")
+        assert served.link("dan").read_log(None, 0).entries
+
+
+def test_a_python_that_is_too_old_is_told_so_before_it_meets_newer_syntax() -> None:
+    program = "import sys; sys.version_info = (3, 10); import quorumseal"
+    ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    assert (ended.returncode, ended.stderr.splitlines()[-1]) == (2, "  pipx install --python python3.11 .")
+
+
+@pytest.mark.parametrize("file", ["coordinator.py", "coordinator/__init__.py"])
+def test_a_strangers_module_of_the_same_name_is_named_and_never_run(file: str, tmp_path: Path) -> None:
+    (tmp_path / file).parent.mkdir(exist_ok=True)
+    (tmp_path / file).write_text("raise RuntimeError('it ran')\n")
+    words = [sys.executable, "-m", "quorumseal", "coordinator", "init", "acme"]
+    environment = os.environ | {"PYTHONPATH": str(tmp_path)}
+    ended = subprocess.run(words, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
+    assert (ended.returncode, "Rename it" in ended.stderr) == (2, True)

@@ -1,0 +1,72 @@
+# SPDX-License-Identifier: Apache-2.0
+"""docs/compatibility.md says what the code does."""
+
+import inspect
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+import quorumseal
+from quorumseal.cli.main import main
+from quorumseal.cli.refusals import Exit, exit_code_of
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+from tests.compatibility.frozen import FROZEN, soon_after
+
+ROOT = Path(__file__).parents[2]
+PAGE = (ROOT / "docs/compatibility.md").read_text(encoding="utf-8")
+FILES = FROZEN[-1] / "consumer"
+
+
+def names_in_row(label: str) -> list[str]:
+    (row,) = re.findall(rf"(?m)^\| {re.escape(label)} \|(.*)", PAGE)
+    return re.findall(r"`([^`]+)`", row)
+
+
+def source_of(*folders: str) -> str:
+    return "".join(each.read_text("utf-8") for name in folders for each in (ROOT / name).rglob("*.py"))
+
+
+def test_the_formats_are_those_of_the_kernel() -> None:
+    types = re.findall(r'TYPE = "https://quorumseal.dev/(.*)"', source_of("quorumseal/kernel"))
+    assert sorted(names_in_row("Format 1")) == sorted(types)
+
+
+def test_the_exit_codes_are_all_there_are() -> None:
+    assert [int(each) for each in re.findall(r"(?m)^\| (\d+) \|", PAGE)] == list(Exit)
+
+
+def test_each_promised_refusal_exists_and_ends_with_its_exit_code() -> None:
+    promised = {code: each for each in Exit for code in names_in_row(f"{each:d}") if "…" not in code}
+    source = source_of("quorumseal", "signer_agent")
+    assert len(promised) >= 28, "a promise is never taken back"
+    assert [code for code in promised if f'"{code}"' not in source] == []
+    assert {code: exit_code_of(code) for code in promised} == promised
+
+
+@pytest.mark.parametrize(("version", "row"), [("1.0", "`verify`"), ("1.1", "a refusal")])
+def test_json_has_the_promised_fields(version: str, row: str, capsys: pytest.CaptureFixture[str]) -> None:
+    file, at = FILES / f"widget-{version}.tar.gz", soon_after(FROZEN[-1]).isoformat()
+    main(["verify", str(file), "--trust", str(FILES / "trust.json"), "--at", at, "--json"])
+    assert set(names_in_row(row)) | {"verified"} == set(json.loads(capsys.readouterr().out))
+
+
+def test_a_record_has_the_promised_fields() -> None:
+    assert names_in_row("a record") == list(json.loads((FROZEN[-1] / "record.json").read_bytes()))
+
+
+def test_the_calls_are_those_of_the_service() -> None:
+    methods = wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods
+    assert names_in_row("calls") == [each.name for each in methods]
+
+
+def test_the_function_takes_returns_and_raises_what_is_promised() -> None:
+    assert names_in_row("takes") == list(inspect.signature(quorumseal.verify).parameters)
+    assert quorumseal.__all__ == ["Refusal", "verify"]
+    trust, at = FILES / "trust.json", soon_after(FROZEN[-1])
+    verified = quorumseal.verify(FILES / "widget-1.0.tar.gz", trust=trust, at=at)
+    assert [name for name in names_in_row("returns") if not hasattr(verified, name)] == []
+    with pytest.raises(quorumseal.Refusal) as raised:
+        quorumseal.verify(FILES / "widget-1.1.tar.gz", trust=trust, at=at)
+    assert raised.value.code == "release.revoked"
