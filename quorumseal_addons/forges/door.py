@@ -25,21 +25,13 @@ from quorumseal.refusal import Refusal, require
 from quorumseal.rules.admission import MAX_EVIDENCE_FILES
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
 from quorumseal.rules.cases import Ending, cases_of
-from quorumseal.rules.notes import Evidence, RequestNotes
+from quorumseal.rules.notes import TOKEN_FILE, Evidence, RequestNotes
 from quorumseal.rules.state import LogState
 from quorumseal.seams.calls import AdmittedJob
 from quorumseal.seams.outlets import OutletHost
 from quorumseal.wire.messages import at_most, read_object
 from quorumseal.wire.v1.coordinator_pb2 import StartForJobRequest as SentAsk
-from quorumseal_addons.forges.job_token import (
-    TOKEN_FILE,
-    Ask,
-    IssuerKeys,
-    check_token,
-    fetch_keys,
-    find_job,
-    open_token,
-)
+from quorumseal_addons.forges.job_token import Ask, IssuerKeys, check_token, fetch_keys, find_job, open_token
 
 MAX_KEYS_AGE: Final = timedelta(minutes=1)
 """Nor does any number of callers make it ask an issuer sooner."""

@@ -101,8 +101,6 @@ class Gate:
 
     quorum: QuorumConnection
     settings: GateSettings
-    forges: Mapping[str, Forge]
-    """By the host that a repository's name begins with."""
     report: Callable[[GateMessage], None]
     _jobs: dict[tuple[GuardedJob, str], _WaitingJob] = field(default_factory=dict)
     _answered: dict[tuple[GuardedJob, str], float] = field(default_factory=dict)
@@ -331,7 +329,7 @@ class Gate:
         self._calls.begin(job.folder, explain, lambda _: None)
 
     def _forge(self, guarded: GuardedJob) -> Forge:
-        return self.forges[guarded.repository.partition("/")[0]]
+        return self.settings.forges[guarded.repository.partition("/")[0]]
 
     def _schedule_of(self, guarded: GuardedJob) -> _Schedule:
         return self._schedules.setdefault(guarded, _Schedule())

@@ -10,18 +10,14 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Final
 
-from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.keys.key_files import read_secret
+from quorumseal.cli.refusals import Exit
 from quorumseal.record.marks import Mark
 from quorumseal.seams.requests import open_machine
 from quorumseal.terminal.screen import Screen
-from quorumseal_addons.forges.clients.github import GitHub, read_app_key
-from quorumseal_addons.forges.clients.gitlab import GitLab
 from quorumseal_addons.forges.gate import Gate
-from quorumseal_addons.forges.held_job import Forge
 from quorumseal_addons.forges.messages import GateMessage, draw_message, message_json
 from quorumseal_addons.forges.quorum import QuorumConnection
-from quorumseal_addons.forges.settings import GateSettings, read_gate_settings
+from quorumseal_addons.forges.settings import read_gate_settings
 
 EXAMPLE: Final = """\
 [gate]
@@ -69,24 +65,7 @@ def open_gate(arguments: Namespace, report: Callable[[GateMessage], None]) -> It
     """Yield the gate of a home; refuse one whose settings or key cannot work."""
     with open_machine(arguments) as host:
         settings = read_gate_settings(host.settings_file)
-        yield Gate(
-            quorum=QuorumConnection(host), settings=settings, forges=open_forges(settings), report=report
-        )
-
-
-def open_forges(settings: GateSettings) -> dict[str, Forge]:
-    """Return the forges that the settings name, by host; refuse a job of any other."""
-    forges = dict[str, Forge]()
-    if github := settings.github:
-        forges[github.host] = GitHub(github.app, read_app_key(read_secret(str(github.key))), github.api)
-    if gitlab := settings.gitlab:
-        forges[gitlab.host] = GitLab(gitlab.token, gitlab.api)
-    for job in settings.jobs:
-        if job.repository.partition("/")[0] not in forges:
-            reason = f"[gate] does not say how to log in for {job.repository}"
-            next_step = "Add github or gitlab to it, with the host of a server of your own."
-            raise ExplainedError("usage.settings", reason, next_step)
-    return forges
+        yield Gate(quorum=QuorumConnection(host), settings=settings, report=report)
 
 
 def _print_line(told: GateMessage) -> None:

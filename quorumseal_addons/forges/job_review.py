@@ -10,9 +10,9 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
-from quorumseal.rules.notes import request_notes
+from quorumseal.rules.notes import TOKEN_FILE, request_notes
 from quorumseal.rules.terms import Terms
-from quorumseal_addons.forges.job_token import TOKEN_FILE, Ask, check_token, fetch_keys, find_job
+from quorumseal_addons.forges.job_token import Ask, check_token, fetch_keys, find_job
 
 
 def check_job(request: Request, evidence: Mapping[str, bytes], terms: Terms, *, at: datetime) -> Finding:

@@ -19,11 +19,9 @@ from quorumseal.proofs.strict_json.document import JsonValue, canonical_json, re
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import FormatError
-from quorumseal.rules import notes
 from quorumseal.rules.terms import Job, Terms
 from quorumseal.value import Value, field
 
-TOKEN_FILE: Final = notes.TOKEN_FILE
 MAX_CLOCK_SKEW: Final = timedelta(minutes=2)
 MAX_KEYS_BYTES: Final = 256 << 10
 MAX_FETCH_SECONDS: Final = 10.0

@@ -3,40 +3,26 @@
 
 import re
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
 from quorumseal.cli.http_client import read_http_address
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.cli.settings import reading_settings
+from quorumseal.keys.key_files import read_secret
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import Value
-from quorumseal_addons.forges.held_job import GuardedJob
+from quorumseal_addons.forges.clients.github import GitHub, read_app_key
+from quorumseal_addons.forges.clients.gitlab import GitLab
+from quorumseal_addons.forges.held_job import Forge, GuardedJob
 
 _WEB_FOLDER: Final = re.compile(r"https?://(?![^/]*@)(?!.*[?#])[!-~]{1,1000}")
 """Requests are public, so it has no password and no token."""
 _REPOSITORY: Final = re.compile(r"[a-z0-9.-]+(:[0-9]+)?(/[A-Za-z0-9_.-]*[A-Za-z0-9_-]){2,}")
 _WORKFLOW: Final = re.compile(r"\.?[A-Za-z0-9_-][A-Za-z0-9_.-]*(/[A-Za-z0-9_-][A-Za-z0-9_.-]*)*")
-
-
-class GitHubSettings(Value):
-    """How the gate logs in to GitHub, or to an Enterprise Server."""
-
-    host: str
-    api: str
-    app: int
-    key: Path
-
-
-class GitLabSettings(Value):
-    """How the gate logs in to GitLab."""
-
-    host: str
-    api: str
-    token: Path
 
 
 class GateSettings(Value):
@@ -46,11 +32,11 @@ class GateSettings(Value):
     """The people's names in the policy, by their accounts at the forge."""
     folder: Path
     """Where the gate keeps the built files until a job has its answer."""
-    address: str = ""
+    address: str
     """Where reviewers get them; empty if they share the folder."""
     jobs: tuple[GuardedJob, ...]
-    github: GitHubSettings | None = None
-    gitlab: GitLabSettings | None = None
+    forges: Mapping[str, Forge]
+    """By the host that a repository's name begins with."""
 
 
 def read_gate_settings(file: Path) -> GateSettings:
@@ -73,31 +59,31 @@ def _read_settings(fields: Fields, base: Path) -> GateSettings:
         raise ExplainedError("usage.settings", reason, next_step)
     example = "such as https://held.acme.example"
     address = _read_matching(fields, "address", _WEB_FOLDER, example) if "address" in fields else ""
+    forges = dict(_read_forges(fields, base))
+    if unknown := next((each for each in jobs if each.repository.partition("/")[0] not in forges), None):
+        reason = f"[gate] does not say how to log in for {unknown.repository}"
+        next_step = "Add github or gitlab to it, with the host of a server of your own."
+        raise ExplainedError("usage.settings", reason, next_step)
     return GateSettings(
         people={account: check_name(people.text(account)) for account in people.names()},
         folder=base / _read_text(fields, "folder"),
         address=address.rstrip("/"),
         jobs=jobs,
-        github=_read_github(fields.object("github"), base) if "github" in fields else None,
-        gitlab=_read_gitlab(fields.object("gitlab"), base) if "gitlab" in fields else None,
+        forges=forges,
     )
 
 
-def _read_github(fields: Fields, base: Path) -> GitHubSettings:
-    host = _read_text(fields, "host", "github.com")
-    usual = "https://api.github.com" if host == "github.com" else f"https://{host}/api/v3"
-    return GitHubSettings(
-        host=host,
-        api=_read_api(fields, usual),
-        app=fields.integer("app", at_least=1),
-        key=base / _read_text(fields, "key"),
-    )
-
-
-def _read_gitlab(fields: Fields, base: Path) -> GitLabSettings:
-    host = _read_text(fields, "host", "gitlab.com")
-    api = _read_api(fields, f"https://{host}/api/v4")
-    return GitLabSettings(host=host, api=api, token=base / _read_text(fields, "token"))
+def _read_forges(fields: Fields, base: Path) -> Iterator[tuple[str, Forge]]:
+    if "github" in fields:
+        github = fields.object("github")
+        host, app = _read_text(github, "host", "github.com"), github.integer("app", at_least=1)
+        usual = "https://api.github.com" if host == "github.com" else f"https://{host}/api/v3"
+        api = _read_api(github, usual)
+        yield host, GitHub(app, read_app_key(read_secret(str(base / _read_text(github, "key")))), api)
+    if "gitlab" in fields:
+        gitlab = fields.object("gitlab")
+        host = _read_text(gitlab, "host", "gitlab.com")
+        yield host, GitLab(base / _read_text(gitlab, "token"), _read_api(gitlab, f"https://{host}/api/v4"))
 
 
 def _read_text(fields: Fields, name: str, usual: str = "") -> str:

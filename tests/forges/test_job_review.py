@@ -14,10 +14,10 @@ from quorumseal.cli.table import INSPECTORS
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.notes import Evidence, RequestNotes
+from quorumseal.rules.notes import TOKEN_FILE, Evidence, RequestNotes
 from quorumseal.terminal.screen import Screen
 from quorumseal.value import replace
-from quorumseal_addons.forges.job_token import TOKEN_FILE, Ask
+from quorumseal_addons.forges.job_token import Ask
 from signer_agent.service.machine import MatchingMachine
 from tests.stage.agents import open_laptops
 from tests.stage.documents import ARTIFACT, DAY, GOOD, HOUR, need, rule, signer, subject

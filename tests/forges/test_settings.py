@@ -4,8 +4,10 @@ from pathlib import Path
 import pytest
 
 from quorumseal.cli.refusals import ExplainedError
-from quorumseal_addons.forges.gate_command import EXAMPLE, open_forges
+from quorumseal_addons.forges.clients.github import GitHub
+from quorumseal_addons.forges.gate_command import EXAMPLE
 from quorumseal_addons.forges.settings import read_gate_settings
+from tests.forges.stage.github import make_app_key
 from tests.stage.table import for_each_row
 
 NPM_JOB = """[[gate.jobs]]
@@ -15,12 +17,18 @@ workflow = ".github/workflows/npm.yml"
 """
 
 
+@pytest.fixture(autouse=True)
+def _app_key(tmp_path: Path) -> None:
+    (tmp_path / "app.pem").touch(mode=0o600)
+    (tmp_path / "app.pem").write_bytes(make_app_key()[1])
+
+
 def test_the_settings_in_the_help_can_be_used(tmp_path: Path) -> None:
     (tmp_path / "agent.toml").write_text(EXAMPLE)
     found = read_gate_settings(tmp_path / "agent.toml")
-    assert found.github is not None
-    assert found.github.api == "https://api.github.com"
-    assert found.github.key == tmp_path / "app.pem"
+    github = found.forges["github.com"]
+    assert isinstance(github, GitHub)
+    assert (github._api, [*found.forges]) == ("https://api.github.com", ["github.com", "gitlab.com"])
     assert found.people == {"Alice-at-Acme": "alice"}
     assert [(job.product, job.environment, job.is_reversible) for job in found.jobs] == [
         ("widget", "release", False)
@@ -57,4 +65,4 @@ def test_the_manual_shows_these_settings() -> None:
 def test_each_job_needs_a_login_for_its_forge(tmp_path: Path) -> None:
     (tmp_path / "agent.toml").write_text(EXAMPLE.replace("github = ", "# github = "))
     with pytest.raises(ExplainedError, match=r"how to log in for github\.com/acme/widget"):
-        open_forges(read_gate_settings(tmp_path / "agent.toml"))
+        read_gate_settings(tmp_path / "agent.toml")

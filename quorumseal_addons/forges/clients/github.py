@@ -10,7 +10,7 @@ import re
 import time
 from base64 import urlsafe_b64encode
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Final
 from urllib.parse import quote
@@ -46,7 +46,6 @@ from quorumseal_addons.forges.held_job import (
     SeenProtection,
 )
 
-API: Final = "https://api.github.com"
 PERMISSIONS: Final = {"actions": "read", "contents": "read", "deployments": "write"}
 MAX_NOTE_CHARS: Final = 1024
 MAX_NOTES: Final = 9
@@ -78,10 +77,8 @@ def read_app_key(pem: bytes) -> RSAPrivateKey:
 class GitHub:
     """The jobs that GitHub holds for one App."""
 
-    def __init__(
-        self, app: int, key: RSAPrivateKey, api: str = API, *, now: Callable[[], float] = time.time
-    ) -> None:
-        self._app, self._key, self._api, self._now = app, key, api.rstrip("/"), now
+    def __init__(self, app: int, key: RSAPrivateKey, api: str) -> None:
+        self._app, self._key, self._api = app, key, api
         self._tokens = dict[str, tuple[str, float]]()
         """Of each repository, with the time until which it is used."""
         self._listed = ListedJobs()
@@ -198,8 +195,8 @@ class GitHub:
             commit=commit,
             about_commit=run.value("head_commit"),
             tag=tag,
-            user=_find_value(run, "triggering_actor")
-            or run.value("actor"),  # they differ if it was run again
+            # They differ if it was run again.
+            user=_find_value(run, "triggering_actor") or run.value("actor"),
             started_at=run.text("run_started_at"),
             workflow=workflow,
         )
@@ -251,9 +248,9 @@ class GitHub:
         """Call for a repository by its own token."""
         name = guarded.repository.partition("/")[2]
         token, until = self._tokens.get(name, ("", 0.0))
-        if self._now() >= until:
+        if time.time() >= until:
             token = self._fetch_token(name)
-            self._tokens[name] = token, self._now() + _TOKEN_SECONDS
+            self._tokens[name] = token, time.time() + _TOKEN_SECONDS
         answer = self._send(method, f"repos/{name}/{place}", token, accept, body, etag=etag)
         if answer.status == 401:  # such as after a change of the App's permissions
             self._tokens.pop(name, None)
@@ -277,7 +274,7 @@ class GitHub:
         return read_answer(made, "GitHub").text("token")
 
     def _sign_jwt(self) -> str:
-        now = int(self._now())
+        now = int(time.time())
         claims = {"iat": now - _CLOCK_SKEW_SECONDS, "exp": now + _JWT_SECONDS, "iss": str(self._app)}
         signed = b".".join(
             urlsafe_b64encode(json.dumps(part).encode()).rstrip(b"=")

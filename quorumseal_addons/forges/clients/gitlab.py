@@ -65,16 +65,14 @@ class GitLab:
     """The jobs that GitLab holds for the gate's account."""
 
     def __init__(self, token: Path, api: str) -> None:
-        self._token, self._api = token, api.rstrip("/")
+        self._token, self._api = token, api
         self._listed = ListedJobs()
 
     def fetch_protection(self, guarded: GuardedJob) -> SeenProtection:
         """Never say "guarding": the gate does not see who is in a group."""
         asked = {"project": guarded.repository.partition("/")[2], "environment": guarded.environment}
-        address, body = (
-            f"{self._api.removesuffix('/v4')}/graphql",
-            {"query": _WHO_MAY_DEPLOY, "variables": asked},
-        )
+        address = f"{self._api.removesuffix('/v4')}/graphql"
+        body = {"query": _WHO_MAY_DEPLOY, "variables": asked}
         answer = call_forge("GitLab", "POST", address, self._headers(), body)
         _check_answer(answer, guarded, ())
         said = read_answer(answer, "GitLab")
