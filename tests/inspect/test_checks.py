@@ -105,7 +105,7 @@ def test_a_check_passes_only_by_a_report(
     why: str, check: str, reports: list[EvidenceReport | str], outcome: CheckOutcome, said: str
 ) -> None:
     result = outcome_of(check, *reports)
-    assert (result.name, result.outcome) == (check, outcome), why
+    assert result.outcome is outcome, why
     assert said in result.text
 
 

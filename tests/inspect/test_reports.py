@@ -440,7 +440,7 @@ def test_an_excuse_says_who_excuses_what_where_and_why() -> None:
         {"vulnerability": "CVE-3", "status": "affected"},
     ]
     report = read({"@context": "https://openvex.dev/ns/v0.2.0", "author": "carol", "statements": statements})
-    assert report.details == (
+    assert tuple(each.text for each in report.excuses) == (
         "carol excuses CVE-1 in pkg:npm/other@1: component not present",
         "carol excuses CVE-2 in pkg:npm/a: no reason, only fixed",
     )

@@ -20,11 +20,8 @@ from quorumseal_addons.inspect.findings import warning
 
 
 def read_release(sample: Sample, source: SourceFiles | None, *, until: float) -> Change:
-    reader, pairs, memory = (
-        ChangeReader(source, until=until),
-        match_artifacts(sample),
-        InventoryMemory(sample.memory),
-    )
+    reader, memory = ChangeReader(source, until=until), InventoryMemory(sample.memory)
+    pairs = match_artifacts(sample)
 
     def open_package(file: LocalFile) -> Package | None:
         name = PurePosixPath(file.name).name

@@ -84,7 +84,7 @@ def _read_old_provenance(predicate: JsonPart) -> EvidenceReport:
 def _report_provenance(repository: str, ref: str, commit: str) -> EvidenceReport:
     repository = repository.removeprefix("https://") or "an unnamed repository"
     text = f"it says: built from {repository} at {describe_ref(ref)}" + (f" ({commit[:8]})" if commit else "")
-    return EvidenceReport(topic=Topic.PROVENANCE, text=text, count=1)
+    return EvidenceReport(topic=Topic.PROVENANCE, text=text)
 
 
 def describe_ref(ref: str) -> str:
@@ -120,6 +120,4 @@ def _read_summary(predicate: JsonPart) -> EvidenceReport:
         topic=Topic.SUMMARY,
         text=f"{quoted(verifier) if verifier else 'an unnamed verifier'} says {quoted(result)}",
         passed=result == "PASSED",
-        count=1,
-        made_at=predicate.time("timeVerified"),
     )

@@ -29,7 +29,7 @@ def judge_provenance(
     builds, errors = list[VerifiedProvenance](), list[ProvenanceError]()
     for data in signed:
         if time.monotonic() > until:
-            errors.append(UnverifiableError("provenance.form", "verifying it all takes too much time"))
+            errors.append(UnverifiableError("verifying it all takes too much time"))
             break
         try:
             builds += select_builds(verify_provenance(data, digests, sample.source), sample.version, commits)

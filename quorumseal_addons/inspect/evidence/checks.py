@@ -19,6 +19,7 @@ from quorumseal_addons.inspect.evidence.report import (
     Topic,
     Vulnerability,
     list_reports,
+    list_unread,
 )
 
 MAX_SCAN_AGE: Final = timedelta(days=7)
@@ -41,7 +42,6 @@ class CheckOutcome(StrEnum):
 class CheckResult(Value):
     """The outcome of one check."""
 
-    name: str
     outcome: CheckOutcome
     text: str
     """What was found, in one line.  It quotes evidence, as the details do: draw both as foreign text."""
@@ -53,13 +53,11 @@ def judge_check(
     name: str, evidence: Sequence[EvidenceFile], artifacts: Artifacts, *, requester: str, at: datetime
 ) -> CheckResult:
     """Return the outcome of ``tests`` or ``vulnerabilities``."""
-    is_tests = name == "tests"
-    results = (
-        _judge_tests(evidence, artifacts, at)
-        if is_tests
-        else _judge_scans(evidence, artifacts, requester, at)
-    )
-    return _choose_worst([*results, *_name_unread(name, evidence)])
+    if name == "tests":
+        results = _judge_tests(evidence, artifacts, at)
+    else:
+        results = _judge_scans(evidence, artifacts, requester, at)
+    return _choose_worst([*results, *map(_leave_unknown, list_unread(evidence))])
 
 
 def count_tests(evidence: Sequence[EvidenceFile]) -> int:
@@ -70,14 +68,14 @@ def count_tests(evidence: Sequence[EvidenceFile]) -> int:
 def _judge_tests(evidence: Sequence[EvidenceFile], artifacts: Artifacts, at: datetime) -> list[CheckResult]:
     reports = [report for report in list_reports(evidence) if report.topic is Topic.TESTS]
     if not reports:
-        return [_missing("tests", "no test report")]
+        return [_leave_unknown("missing: no test report")]
     results = []
     for report in reports:
-        result = _judge_report("tests", report, artifacts)
+        result = _judge_report(report, artifacts)
         if report.made_at and at - report.made_at > MAX_SCAN_AGE:  # old code may be as it was, but say so
             result = replace(result, text=f"{result.text}, on {report.made_at:%Y-%m-%d}")
         results.append(result)
-    return results + _name_uncovered("tests", reports, artifacts)
+    return results + _name_uncovered(reports, artifacts)
 
 
 def _judge_scans(
@@ -92,7 +90,7 @@ def _judge_scans(
     lists = [report for report in reports if report.topic is Topic.CONTENTS and report.count]
     results = []
     for report in scans + findings:
-        result = _judge_report("vulnerabilities", report, artifacts)
+        result = _judge_report(report, artifacts)
         if result.outcome is CheckOutcome.PASS:
             # For an image of several platforms, a list names one of them; grype names it and the image.
             has_packages = any(not each.about or each.about & (here | report.about) for each in lists)
@@ -100,11 +98,11 @@ def _judge_scans(
             result = replace(result, outcome=outcome, text=result.text + doubt)
         results.append(replace(result, details=tuple(_describe_severe(report, excuses, requester))))
     if not scans:
-        results.append(_missing("vulnerabilities", "no scan for vulnerabilities"))
-    return results + _name_uncovered("vulnerabilities", scans, artifacts)
+        results.append(_leave_unknown("missing: no scan for vulnerabilities"))
+    return results + _name_uncovered(scans, artifacts)
 
 
-def _judge_report(name: str, report: EvidenceReport, artifacts: Artifacts) -> CheckResult:
+def _judge_report(report: EvidenceReport, artifacts: Artifacts) -> CheckResult:
     outcome = {True: CheckOutcome.PASS, False: CheckOutcome.FAIL, None: CheckOutcome.UNKNOWN}[report.passed]
     text = report.text
     is_ours = not report.about or any(report.about & digests for digests in artifacts.values())
@@ -113,7 +111,7 @@ def _judge_report(name: str, report: EvidenceReport, artifacts: Artifacts) -> Ch
         text = f"about a file that it names by no SHA-256 or SHA-512: {text}"
     elif not is_ours:
         outcome, text = CheckOutcome.FAIL, f"about another file, not about this release: {text}"
-    return CheckResult(name=name, outcome=outcome, text=text, details=report.details)
+    return CheckResult(outcome=outcome, text=text, details=report.details)
 
 
 def _doubt_scan(report: EvidenceReport, at: datetime, *, has_packages: bool) -> tuple[CheckOutcome, str]:
@@ -142,25 +140,17 @@ def _describe_severe(
                 yield f"{requester}'s file says: {excuse.text}"
 
 
-def _name_uncovered(name: str, reports: Sequence[EvidenceReport], artifacts: Artifacts) -> list[CheckResult]:
+def _name_uncovered(reports: Sequence[EvidenceReport], artifacts: Artifacts) -> list[CheckResult]:
     """Name artifacts without a report.  One that names no file is about all of them: the requester's word."""
     about = frozenset[str]().union(*(report.about for report in reports))
     if not all(report.about for report in reports):
         return []
     uncovered = [artifact for artifact, digests in artifacts.items() if not about & digests]
-    return [_missing(name, f"nothing about {artifact}") for artifact in uncovered]
+    return [_leave_unknown(f"missing: nothing about {artifact}") for artifact in uncovered]
 
 
-def _name_unread(name: str, evidence: Sequence[EvidenceFile]) -> list[CheckResult]:
-    return [_leave_unknown(name, f"{each.name}: {each.problem}") for each in evidence if each.report is None]
-
-
-def _missing(name: str, text: str) -> CheckResult:
-    return _leave_unknown(name, f"missing: {text}")
-
-
-def _leave_unknown(name: str, text: str) -> CheckResult:
-    return CheckResult(name=name, outcome=CheckOutcome.UNKNOWN, text=text)
+def _leave_unknown(text: str) -> CheckResult:
+    return CheckResult(outcome=CheckOutcome.UNKNOWN, text=text)
 
 
 def _choose_worst(results: Sequence[CheckResult]) -> CheckResult:

@@ -10,7 +10,13 @@ from quorumseal.record.marks import Mark
 from quorumseal.seams.inspectors import Baseline, Sample
 from quorumseal_addons.inspect.evidence.checks import Artifacts, CheckOutcome, count_tests, judge_check
 from quorumseal_addons.inspect.evidence.pipeline_job import JOB_FILE, ClaimedJob
-from quorumseal_addons.inspect.evidence.report import EvidenceFile, Topic, list_jobs, list_reports
+from quorumseal_addons.inspect.evidence.report import (
+    EvidenceFile,
+    Topic,
+    list_jobs,
+    list_reports,
+    list_unread,
+)
 from quorumseal_addons.inspect.findings import claim, warning
 
 _MIN_TESTS_LEFT: Final = 0.75
@@ -32,7 +38,7 @@ def find_claims(
     sample: Sample, evidence: Sequence[EvidenceFile], earlier: Sequence[EvidenceFile], artifacts: Artifacts
 ) -> Iterator[Finding]:
     """``earlier`` is the evidence of the release before."""
-    if unread := [f"{each.name}: {each.problem}" for each in evidence if each.report is None]:
+    if unread := list_unread(evidence):
         yield warning("evidence-unreadable", "Evidence could not be read, and may be bad news", unread)
     yield from _judge_checks(sample, evidence, earlier, artifacts)
     yield from _describe_others(sample, evidence)
@@ -94,7 +100,7 @@ def _compare_tests(
     ]
     if old:
         yield warning("tests-old", f"These tests ran before {last.version} was asked for", old)
-    if unread := [f"{each.name}: {each.problem}" for each in earlier if each.report is None]:
+    if unread := list_unread(earlier):
         yield warning(
             "baseline-evidence", f"Evidence of {last.version} could not be read, to compare with it", unread
         )

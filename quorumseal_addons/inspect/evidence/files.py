@@ -7,6 +7,7 @@ from typing import Final
 from quorumseal.value import replace
 from quorumseal_addons.inspect.evidence.attestations import list_attestations, read_attestation
 from quorumseal_addons.inspect.evidence.document import JsonPart, UnreadableEvidenceError, read_documents
+from quorumseal_addons.inspect.evidence.forms import OTHER_FORM
 from quorumseal_addons.inspect.evidence.junit import read_junit
 from quorumseal_addons.inspect.evidence.report import EvidenceFile, EvidenceReport, Topic
 
@@ -37,7 +38,7 @@ def read_file(data: bytes) -> EvidenceReport:
     if beginning.startswith((b"<", b"\xfe\xff", b"\xff\xfe")):  # the last two begin UTF-16
         return _limit(read_junit(data))
     if not beginning.startswith(b"{"):
-        return EvidenceReport(topic=Topic.OTHER, text="in no form that this program reads")
+        return OTHER_FORM
     attestations = (
         each for document in read_documents(data) for each in list_attestations(JsonPart(document))
     )

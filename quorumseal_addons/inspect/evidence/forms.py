@@ -11,6 +11,8 @@ from quorumseal_addons.inspect.evidence.pipeline_job import FORMAT, read_pipelin
 from quorumseal_addons.inspect.evidence.report import EvidenceReport, Topic
 from quorumseal_addons.inspect.evidence.scans import read_grype, read_sarif, read_trivy
 
+OTHER_FORM: Final = EvidenceReport(topic=Topic.OTHER, text="in no form that this program reads")
+
 
 def _read_job(document: JsonPart) -> EvidenceReport:
     job = read_pipeline_job(document)
@@ -34,8 +36,4 @@ def read_form(document: JsonPart) -> EvidenceReport:
     readers = [read for is_form, read in _FORMS if is_form(document)]
     if len(readers) > 1:
         raise UnreadableEvidenceError("it can be read as two different reports")
-    return (
-        readers[0](document)
-        if readers
-        else EvidenceReport(topic=Topic.OTHER, text="in no form that this program reads")
-    )
+    return readers[0](document) if readers else OTHER_FORM

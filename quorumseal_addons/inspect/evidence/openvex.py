@@ -16,9 +16,6 @@ def read_openvex(document: JsonPart) -> EvidenceReport:
     return EvidenceReport(
         topic=Topic.EXCUSES,
         text=f"{author} says that {len(excuses)} of {len(statements)} vulnerabilities do no harm here",
-        count=len(statements),
-        made_at=document.time("timestamp"),
-        details=tuple(each.text for each in excuses),
         excuses=excuses,
     )
 

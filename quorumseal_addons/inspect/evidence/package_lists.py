@@ -2,7 +2,6 @@
 """Reads lists of the packages inside an artifact: CycloneDX, SPDX 2, and npm's lock files."""
 
 from collections.abc import Collection
-from datetime import datetime
 from typing import Final
 
 from quorumseal.terminal.words import count_text
@@ -19,15 +18,14 @@ _UNKNOWN_FILE: Final = (
 
 def read_cyclonedx(document: JsonPart) -> EvidenceReport:
     """Read a list of packages; with vulnerabilities it is a scan, which doesn't say how old its data is."""
-    metadata = document.part("metadata")
-    root = metadata.part("component")
+    root = document.part("metadata").part("component")
     hashes = [(each.text("alg"), each.text("content")) for each in root.parts("hashes")]
     # In the version, syft writes the digest of a file or an image.
     about = _read_digests(hashes, find_digest(root.text("version")))
     if found := [_read_vulnerability(each) for each in document.parts("vulnerabilities")]:
         return report_vulnerabilities(found, about=about)
     packages = sum(each.text("type") != "file" for each in document.parts("components"))
-    return _report_packages(packages, about, metadata.time("timestamp"))
+    return _report_packages(packages, about)
 
 
 def _read_vulnerability(vulnerability: JsonPart) -> Rated:
@@ -48,8 +46,7 @@ def read_spdx(document: JsonPart) -> EvidenceReport:
     roots = [package for package in packages if package.text("SPDXID") in described]
     checksums = [each for root in roots for each in root.parts("checksums")]
     about = _read_digests([(each.text("algorithm"), each.text("checksumValue")) for each in checksums])
-    made_at = document.part("creationInfo").time("created")
-    return _report_packages(len(packages) - len(roots), about, made_at)
+    return _report_packages(len(packages) - len(roots), about)
 
 
 def _read_digests(
@@ -74,14 +71,11 @@ def read_npm_lock(document: JsonPart) -> EvidenceReport:
     return replace(
         report,
         text=f"{count_text(len(packages), 'package')}, {run}",
-        details=tuple(sorted(scripted)),
         packages_with_scripts=frozenset(scripted),
     )
 
 
-def _report_packages(
-    packages: int, about: frozenset[str] = frozenset(), made_at: datetime | None = None
-) -> EvidenceReport:
+def _report_packages(packages: int, about: frozenset[str] = frozenset()) -> EvidenceReport:
     text = f"{count_text(packages, 'package')} inside" if packages else _NOTHING
     return EvidenceReport(
         topic=Topic.CONTENTS,
@@ -89,5 +83,4 @@ def _report_packages(
         passed=None if packages else False,
         count=packages,
         about=about,
-        made_at=made_at,
     )

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a release job will run: people approve it with the files that the job publishes."""
+"""Reads ``job.json``, in which a gate says what a release job will run."""
 
 import re
 from typing import Final

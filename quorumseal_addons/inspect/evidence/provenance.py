@@ -45,10 +45,6 @@ _RUNNER, _REPOSITORY, _COMMIT, _REF, _WORKFLOW, _TRIGGER = "11", "12", "13", "14
 class ProvenanceError(Exception):
     """Why a file proves nothing about the release."""
 
-    def __init__(self, code: str, reason: str) -> None:
-        super().__init__(reason)
-        self.code = code
-
 
 class UnverifiableError(ProvenanceError):
     """This machine cannot tell what it proves."""
@@ -64,8 +60,6 @@ class VerifiedProvenance(Value):
     ref: str
     """For instance ``refs/tags/v1.2.0``."""
     commit: str
-    workflow: str
-    """For instance ``.github/workflows/release.yml``."""
     builder: str
     """Whose machine built it: ``github-hosted``, ``self-hosted`` …"""
 
@@ -105,21 +99,19 @@ def select_builds(
     named = [each for each in builds if tag.fullmatch(each.ref) or not each.ref.startswith("refs/tags/")]
     if not named:
         raise ProvenanceError(
-            "provenance.ref",
-            f"it was built from {describe_ref(builds[0].ref)}, and this is version {as_word(version)}",
+            f"it was built from {describe_ref(builds[0].ref)}, and this is version {as_word(version)}"
         )
     same = tuple(each for each in named if {each.commit}.issuperset(commits))
     if not same:
         other = min(set(commits) - {named[0].commit})
         raise ProvenanceError(
-            "provenance.ref",
-            f"it was built from commit {named[0].commit[:8]}, and the job that publishes it runs {other[:8]}",
+            f"it was built from commit {named[0].commit[:8]}, and the job that publishes it runs {other[:8]}"
         )
     return same
 
 
 def _unreadable(why: str) -> UnverifiableError:
-    return UnverifiableError("provenance.form", f"this provenance cannot be verified here: {why}")
+    return UnverifiableError(f"this provenance cannot be verified here: {why}")
 
 
 def _read_attestations(data: bytes) -> list[JsonPart]:
@@ -140,31 +132,26 @@ def _verify_build(attestation: JsonPart, digests: frozenset[str], source: str) -
         raise _unreadable(f"the builds of {as_word(source)} have no issuer that this program knows")
     bundle, about = _verify_signature(attestation, digests, issuer)
     if not about:
-        raise ProvenanceError("provenance.artifact", "it is about other bytes than those of this release")
+        raise ProvenanceError("it is about other bytes than those of this release")
     build = _read_certificate(bundle)
     wanted, _, ref = source.partition("@")
     repository = build[_REPOSITORY].removeprefix("https://")
     if repository.lower() != wanted.lower():  # to forges, both are one name
         raise ProvenanceError(
-            "provenance.source",
-            f"it was built from {as_word(repository)}, and the policy names {as_word(wanted)}",
+            f"it was built from {as_word(repository)}, and the policy names {as_word(wanted)}"
         )
     if build[_TRIGGER].startswith("pull_request") or build[_REF].startswith("refs/pull/"):
-        raise ProvenanceError(
-            "provenance.pull_request", "it was built for a pull request, which anybody can open"
-        )
+        raise ProvenanceError("it was built for a pull request, which anybody can open")
     if not _is_ref_named(build[_REF], ref or _ANY_TAG):
         raise ProvenanceError(
-            "provenance.ref",
             f"it was built from {describe_ref(build[_REF])}, and the policy takes releases from "
-            f"{describe_ref(ref) if ref else 'tags'}",
+            f"{describe_ref(ref) if ref else 'tags'}"
         )
     return VerifiedProvenance(
         about=about,
         repository=repository,
         ref=build[_REF],
         commit=build[_COMMIT],
-        workflow=build[_WORKFLOW].removeprefix(f"https://{repository}/").lstrip("/").partition("@")[0],
         builder=build[_RUNNER],
     )
 
@@ -202,8 +189,7 @@ def _verify_signature(
         raise
     except UnverifiedError as reason:
         raise ProvenanceError(
-            "provenance.signature",
-            f"no build at {issuer} signed this provenance as it is: {_shorten(reason)}",
+            f"no build at {issuer} signed this provenance as it is: {_shorten(reason)}"
         ) from None
     except Exception as reason:  # the libraries raise errors of many types
         raise _unreadable(_shorten(reason)) from None

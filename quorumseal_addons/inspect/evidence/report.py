@@ -56,7 +56,7 @@ class EvidenceReport(Value):
     about: frozenset[str] = frozenset()
     """Digests of the artifacts that the report names: ``sha256:…``, ``sha512:…`` or ``OTHER_DIGEST``."""
     made_at: datetime | None = None
-    """When it was made; for a scan, when its data was."""
+    """When its tests ran; for a scan, when its data was made."""
     details: tuple[str, ...] = ()
     """For instance the names of failed tests."""
     severe: tuple[Vulnerability, ...] = ()
@@ -85,6 +85,10 @@ class EvidenceFile(Value):
 
 def list_reports(evidence: Iterable[EvidenceFile]) -> list[EvidenceReport]:
     return [report for each in evidence if each.report for report in (each.report, *each.report.others)]
+
+
+def list_unread(evidence: Iterable[EvidenceFile]) -> list[str]:
+    return [f"{each.name}: {each.problem}" for each in evidence if each.report is None]
 
 
 def list_jobs(evidence: Iterable[EvidenceFile]) -> list[ClaimedJob]:

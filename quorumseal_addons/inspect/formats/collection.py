@@ -37,9 +37,7 @@ class Sought:
 class Collection:
     """The files that were read so far, by name."""
 
-    def __init__(
-        self, format_: Format, budget: Budget, sought: Sought, *, with_git_digests: bool = False
-    ) -> None:
+    def __init__(self, format_: Format, budget: Budget, sought: Sought, *, with_git_digests: bool) -> None:
         self.format = format_
         self.files = dict[str, ContainedFile]()
         self.texts = dict[str, str]()

@@ -65,18 +65,17 @@ def read_image(stream: Stream, found: Collection) -> None:
             layers[name] = _read_layer(inner, found)
         elif entry.size <= _MAX_DOCUMENT_BYTES:
             documents[name] = inner.read(_MAX_DOCUMENT_BYTES)
-    images = _list_images(documents)
-    for config, names in images:
-        _read_settings(documents, config, found)
-        folders, needs_lower_layers = {""}, False
-        for name in names:
-            layer = layers.get(aliases.get(name, name))
-            if layer is None:
-                raise UnreadableError("it lacks a layer, or names it in an unusual way")
-            _lay(layer, found)
-            needs_lower_layers |= _needs_lower_layers(layer, folders)
-        if needs_lower_layers and _is_upper_part(documents):
-            raise UnreadableError(LOWER_LAYERS_NEEDED)
+    config, names = _find_image(documents)
+    _read_settings(documents, config, found)
+    folders, needs_lower_layers = {""}, False
+    for name in names:
+        layer = layers.get(aliases.get(name, name))
+        if layer is None:
+            raise UnreadableError("it lacks a layer, or names it in an unusual way")
+        _lay(layer, found)
+        needs_lower_layers |= _needs_lower_layers(layer, folders)
+    if needs_lower_layers and _is_upper_part(documents):
+        raise UnreadableError(LOWER_LAYERS_NEEDED)
 
 
 def _read_layer(stream: Stream, found: Collection) -> UnpackedLayer:
@@ -167,8 +166,8 @@ def _blob(descriptor: Mapping[str, str]) -> str:
     return "blobs/" + descriptor["digest"].replace(":", "/")
 
 
-def _list_images(documents: Mapping[str, bytes]) -> list[tuple[str, list[str]]]:
-    """Return the settings file and the layers of each image, by their names in the tar."""
+def _find_image(documents: Mapping[str, bytes]) -> tuple[str, list[str]]:
+    """Return the settings file and the layers of the only image, by their names in the tar."""
     if "manifest.json" in documents:
         images = [(each["Config"], list(each["Layers"])) for each in _parse(documents, "manifest.json")]
         if "index.json" in documents and images != list(_list_indexed(documents, "index.json", 3)):
@@ -179,7 +178,7 @@ def _list_images(documents: Mapping[str, bytes]) -> list[tuple[str, list[str]]]:
         raise NotAnImageError
     if len(images) != 1:
         raise UnreadableError(f"it holds {len(images)} images, and this program compares one")
-    return images
+    return images[0]
 
 
 def _list_indexed(documents: Mapping[str, bytes], name: str, depth: int) -> Iterator[tuple[str, list[str]]]:
@@ -196,10 +195,8 @@ def _read_settings(documents: Mapping[str, bytes], name: str, found: Collection)
     config = _parse(documents, name).get("config") or {}
     for setting in _SETTINGS:
         if value := config.get(setting):
-            text = _setting_text(value)
-            found.settings[setting] = text.encode(
-                errors="backslashreplace"
-            ).decode()  # JSON can hold half characters
+            # JSON can hold half characters.
+            found.settings[setting] = _setting_text(value).encode(errors="backslashreplace").decode()
 
 
 def _setting_text(value: object) -> str:

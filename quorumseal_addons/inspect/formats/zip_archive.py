@@ -59,9 +59,8 @@ def find_end(descriptor: int, size: int) -> int:
     """Return where the last record of a zip begins; -1 if there is none."""
     start = max(0, size - _END.size - _MAX_COMMENT_BYTES)
     tail = pread(descriptor, size - start, start)
-    found = tail.rfind(
-        b"PK\5\6", 0, max(0, len(tail) - _END.size + 4)
-    )  # the record itself may hold these bytes
+    # The record itself may hold these bytes.
+    found = tail.rfind(b"PK\5\6", 0, max(0, len(tail) - _END.size + 4))
     return start + found if found >= 0 else -1
 
 
