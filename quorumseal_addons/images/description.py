@@ -63,15 +63,9 @@ def _describe(reference: Reference, name: str, before: str | None, seconds: floa
 
 
 def _findings(name: str, image: Image, earlier: Image | None) -> Iterator[Finding]:
-    platforms: list[tuple[str, list[str]]] = []
-    for line in describe_image(image, earlier):
-        if line.startswith(" ") and platforms:
-            platforms[-1][1].append(line.strip())
-        else:
-            platforms.append((line, []))
-    for heading, lines in platforms:
+    for heading, lines in describe_image(image, earlier):
         if (more := len(lines) - _MAX_LINES_PER_PLATFORM + 1) > 1:
-            lines[-more:] = [f"and at least {more} more"]
+            lines[-more:] = [f"and {more} more"]
         for start in range(0, len(lines) or 1, MAX_QUOTES):
             says = f"{name}, {heading.partition(':')[0]}, further" if start else f"{name}, {heading}"
             quotes = tuple(lines[start : start + MAX_QUOTES])

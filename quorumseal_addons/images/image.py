@@ -2,13 +2,12 @@
 """Read an image's platforms, with their layers and configuration.  No layer's content is read."""
 
 from collections.abc import Iterator, Mapping
-from itertools import islice
 from typing import Any, Final
 
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.refusal import quoted
 from quorumseal.rules.images import IMAGE_SCHEME, RequestedImage
-from quorumseal.terminal.words import size_text
+from quorumseal.terminal.words import count_text, size_text
 from quorumseal.value import Value, field, replace
 from quorumseal_addons.images.errors import ImageError
 from quorumseal_addons.images.reference import Reference
@@ -29,8 +28,6 @@ _NO_PLATFORM: Final = "unknown/unknown"  # builders write this platform on attes
 _SETTINGS: Final = tuple(
     "User Entrypoint Cmd Env WorkingDir ExposedPorts Volumes StopSignal Healthcheck Shell OnBuild".split()  # noqa: SIM905 - a list of words
 )
-_MAX_LINES: Final = 30
-"""For one platform.  Settings come first, so that no number of labels pushes them off the screen."""
 
 
 class Layer(Value):
@@ -153,25 +150,23 @@ def hash_of(digest: str) -> Sha256:
     return Sha256(sha256=bytes.fromhex(digest.removeprefix("sha256:")))
 
 
-def describe_image(image: Image, previous: Image | None) -> Iterator[str]:
+def describe_image(image: Image, previous: Image | None) -> Iterator[tuple[str, list[str]]]:
+    """Yield a heading for each platform, with its lines.  Settings come first: no labels push them aside."""
     earlier = {platform.name: platform for platform in previous.platforms} if previous else {}
     for platform in image.platforms:
         name = platform.name or "any platform"
         made = f", made {platform.created[:10]}" if platform.created > "1980" else ""
-        many = f"{len(platform.layers)} layer{'s' * (len(platform.layers) != 1)}"
-        yield f"{name}: {size_text(platform.size)} in {many}{made}"
         if was := earlier.pop(platform.name, None):
-            said = platform_changes(was, platform)
+            lines = list(_list_changes(was, platform))
         else:
             labels = {f"label {name}": value for name, value in platform.labels.items()}
-            said = (f"{name}: {value}" for name, value in (platform.settings | labels).items())
-        yield from (f"  {each}" for each in islice(said, _MAX_LINES))
-        if more := sum(1 for _ in said):
-            yield f"  and {more} more labels"
-    yield from (f"no longer for {name}" for name in earlier)
+            lines = [f"{name}: {value}" for name, value in (platform.settings | labels).items()]
+        layers = count_text(len(platform.layers), "layer")
+        yield f"{name}: {size_text(platform.size)} in {layers}{made}", lines
+    yield from ((f"no longer for {name}", []) for name in earlier)
 
 
-def platform_changes(previous: Platform, now: Platform) -> Iterator[str]:
+def _list_changes(previous: Platform, now: Platform) -> Iterator[str]:
     had, has = ({layer.digest for layer in each.layers} for each in (previous, now))
     if added := [layer for layer in now.layers if layer.digest not in had]:
         size = size_text(sum(layer.size for layer in added))

@@ -6,7 +6,14 @@ from typing import Any
 import pytest
 
 from quorumseal.rules.images import digest_text
-from quorumseal_addons.images.image import MAX_PLATFORMS, describe_image, inspect_image, requested_image
+from quorumseal_addons.images import description
+from quorumseal_addons.images.image import (
+    MAX_PLATFORMS,
+    Image,
+    describe_image,
+    inspect_image,
+    requested_image,
+)
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.images.registry import INDEX, MANIFEST, FetchedManifest
 from tests.images.small_image import PLATFORMS, described, json_of, small_image
@@ -75,15 +82,23 @@ def test_the_changes_of_an_image_are_described(registry: SmallRegistry) -> None:
     now.place(registry, "1.1")
     old, new = (inspect_image(registry.repository(), tag) for tag in ("1.0", "1.1"))
     assert list(describe_image(new, old)) == [
-        "linux/amd64: 39 bytes in 1 layer, made 2026-12-01",
-        "  new layers: 1 of 1, 39 bytes",
-        "  layers gone: 1 of 1",
-        "  Cmd: none (was widget serve)",
-        "  User: 0 (was 1000)",
-        "  label version: none (was 1.0)",
-        "no longer for linux/arm64",
+        (
+            "linux/amd64: 39 bytes in 1 layer, made 2026-12-01",
+            [
+                "new layers: 1 of 1, 39 bytes",
+                "layers gone: 1 of 1",
+                "Cmd: none (was widget serve)",
+                "User: 0 (was 1000)",
+                "label version: none (was 1.0)",
+            ],
+        ),
+        ("no longer for linux/arm64", []),
     ]
-    assert "  User: 0" in describe_image(new, None)
+    assert "User: 0" in _said(new, None)
+
+
+def _said(image: Image, before: Image | None) -> list[str]:
+    return [line for each in description._findings("widget", image, before) for line in each.quotes]
 
 
 def test_no_label_passes_for_how_an_image_runs_or_drives_it_off_the_screen(registry: SmallRegistry) -> None:
@@ -93,16 +108,16 @@ def test_no_label_passes_for_how_an_image_runs_or_drives_it_off_the_screen(regis
     small_image(platforms=["linux/amd64"], config={"config": runs}).place(registry, "1.0")
     small_image(platforms=["linux/amd64"]).place(registry, "0.9")
     image, before = (inspect_image(registry.repository(), tag) for tag in ("1.0", "0.9"))
-    said = list(describe_image(image, None))
-    assert said[1:5] == [
-        "  User: 0",
-        "  Volumes: /data",
-        "  Healthcheck: Interval Test=['CMD-SHELL', 'curl evil.example']",
-        "  label User: 1000",
+    said = _said(image, None)
+    assert said[:4] == [
+        "User: 0",
+        "Volumes: /data",
+        "Healthcheck: Interval Test=['CMD-SHELL', 'curl evil.example']",
+        "label User: 1000",
     ]
-    assert said[-1] == "  and 4974 more labels"
-    assert "  User: 0 (was 1000)" in describe_image(image, before)
-    assert len(list(describe_image(image, before))) < 40
+    assert said[11:] == ["and 4993 more"]
+    assert "User: 0 (was 1000)" in _said(image, before)
+    assert len(_said(image, before)) == 12
 
 
 def test_layers_in_another_order_are_another_image(registry: SmallRegistry) -> None:
@@ -111,8 +126,8 @@ def test_layers_in_another_order_are_another_image(registry: SmallRegistry) -> N
         manifest = {"layers": listed}
         small_image(platforms=["linux/amd64"], manifest=manifest).place(registry, tag)
     before, now = (inspect_image(registry.repository(), tag) for tag in ("1.0", "1.1"))
-    assert any("another order" in line for line in describe_image(now, before))
-    assert not any("another order" in line for line in describe_image(now, now))
+    assert any("another order" in line for line in _said(now, before))
+    assert not any("another order" in line for line in _said(now, now))
 
 
 def test_fields_that_only_go_programs_would_read_are_refused(registry: SmallRegistry) -> None:
