@@ -110,10 +110,13 @@ def test_an_unforeseen_error_is_shown_without_its_reason(
     assert (answer.status, "secret" in answer.html, "Traceback" in caplog.text) == (500, False, True)
 
 
-def test_pages_that_take_too_long_or_are_too_many_are_refused() -> None:
+def test_pages_that_take_too_long_or_are_too_many_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name, value in {"MAX_THREADS": 1, "MAX_WAITING_PAGES": 0, "MAX_PAGE_SECONDS": 0.01}.items():
+        monkeypatch.setattr(f"quorumseal_addons.pages.web.threads.{name}", value)
+
     async def ask() -> list[str]:
         ends, codes = threading.Event(), []
-        with closing(PageThreads(threads=1, waiting=0, seconds=0.01)) as threads:
+        with closing(PageThreads()) as threads:
             for work in (ends.wait, lambda: pytest.fail("it had no room")):
                 with pytest.raises(Refusal) as raised:
                     await threads.run(work)
@@ -160,6 +163,13 @@ def test_a_socket_is_for_our_group_and_only_a_dead_one_is_replaced(tmp_path: Pat
         with pytest.raises(ExplainedError, match="in use"):
             server.PagesServer(str(path), app)
     assert not path.exists()
+
+
+def test_a_file_that_is_named_as_the_socket_is_not_removed(tmp_path: Path) -> None:
+    (path := tmp_path / "coordinator.db").write_text("the log")
+    with pytest.raises(ExplainedError, match="in use"):
+        server.PagesServer(str(path), PlainTextResponse(""))
+    assert path.read_text() == "the log"
 
 
 def test_a_wrong_setting_is_named_with_its_table(tmp_path: Path) -> None:

@@ -17,12 +17,12 @@ from quorumseal.record.requests import record_requests
 from quorumseal.refusal import Refusal, require
 from quorumseal.rules import labels
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.cases import Case, cases_of, load_case
+from quorumseal.rules.cases import Case, cases_of
 from quorumseal.rules.history import History
 from quorumseal.rules.policies import load_policy
 from quorumseal.rules.proposals import open_enrolment
 from quorumseal.rules.standing import Condition, standing_of
-from quorumseal.rules.state import LogState
+from quorumseal.rules.state import LogState, case_of
 from quorumseal.rules.statements import find_decided_request
 from quorumseal.seams.passkeys import PasskeyHost
 from quorumseal.value import instant_text
@@ -115,10 +115,8 @@ def take_enrolment(host: PasskeyHost, body: bytes) -> Answer:
 
 
 def _find_case(request: str, state: LogState, history: History) -> Case:
-    if request in state.open:
-        return state.open[request]
     require(bool(history.find(labels.ceremony(request), newest=1)), NOT_ASKED)
-    return load_case(history, request)
+    return case_of(request, state, history)
 
 
 def _is_of(page: str, key: Key, state: LogState) -> bool:

@@ -1,12 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 """What stands at which address."""
 
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import Final
 
 from starlette.applications import Starlette
-from starlette.routing import Route
 from starlette.types import ASGIApp
 
 from quorumseal.seams.outlets import OutletHost
@@ -17,22 +15,16 @@ from quorumseal_addons.pages.web.reading import NOT_FOUND
 from quorumseal_addons.pages.web.request_filter import RequestFilter
 from quorumseal_addons.pages.web.threads import PageThreads
 
-MOUNTS: Final[Sequence[Callable[[OutletHost, PagesSettings, PageThreads], Sequence[Route]]]] = (
-    page_routes,
-    relay.routes,
-)
-"""Each returns routes, and gets threads of its own: readers of pages cannot hold up a decision."""
-
 
 def make_app(host: OutletHost, settings: PagesSettings) -> ASGIApp:
-    pools = [(mount, PageThreads()) for mount in MOUNTS]
-    routes = [route for mount, threads in pools for route in mount(host, settings, threads)]
+    for_readers, for_phones = PageThreads(), PageThreads()  # so readers of pages cannot hold up a decision
+    routes = [*page_routes(host, settings, for_readers), *relay.routes(host, settings, for_phones)]
 
     @asynccontextmanager
     async def lifespan(_: Starlette) -> AsyncIterator[None]:
         yield
-        for _mount, threads in pools:
-            threads.close()
+        for_readers.close()
+        for_phones.close()
 
     writable = [route.path_regex for route in routes if "POST" in (route.methods or ())]
     app = Starlette(

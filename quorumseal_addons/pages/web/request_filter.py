@@ -43,9 +43,7 @@ class RequestFilter:
     Another host name can come from an attacker's page by DNS rebinding.
     """
 
-    def __init__(
-        self, app: ASGIApp, hosts: Collection[str], writable: Collection[re.Pattern[str]] = ()
-    ) -> None:
+    def __init__(self, app: ASGIApp, hosts: Collection[str], writable: Collection[re.Pattern[str]]) -> None:
         self._app = app
         self._hosts = hosts
         self._writable = writable

@@ -149,4 +149,5 @@ def _remove_dead_socket(path: str) -> None:
         try:
             asking.connect(path)
         except ConnectionRefusedError:
-            Path(path).unlink()
+            if Path(path).is_socket():  # Linux answers so for any file
+                Path(path).unlink()

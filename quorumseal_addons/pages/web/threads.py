@@ -9,7 +9,7 @@ from typing import Final, TypeVar
 from quorumseal.refusal import Refusal
 
 BUSY: Final = "pages.busy"
-DEFAULT_THREADS: Final = 3
+MAX_THREADS: Final = 3
 MAX_WAITING_PAGES: Final = 32
 MAX_PAGE_SECONDS: Final = 10.0
 _Answer = TypeVar("_Answer")
@@ -21,27 +21,19 @@ class PageThreads:
     After the limit the reader gets an error; the thread stays busy until the database answers.
     """
 
-    def __init__(
-        self,
-        *,
-        threads: int = DEFAULT_THREADS,
-        waiting: int = MAX_WAITING_PAGES,
-        seconds: float = MAX_PAGE_SECONDS,
-    ) -> None:
-        self._pool = ThreadPoolExecutor(threads, thread_name_prefix="pages")
-        self._room = threads + waiting
-        self._seconds = seconds
+    def __init__(self) -> None:
+        self._pool = ThreadPoolExecutor(MAX_THREADS, thread_name_prefix="pages")
         self._busy = 0
 
     async def run(self, work: Callable[[], _Answer]) -> _Answer:
         """Run in a thread; refuse if too many wait, or if it takes too long."""
-        if self._busy >= self._room:
+        if self._busy >= MAX_THREADS + MAX_WAITING_PAGES:
             raise Refusal(BUSY)
         self._busy += 1
         done = asyncio.get_running_loop().run_in_executor(self._pool, work)
         done.add_done_callback(self._finish)
         try:
-            return await asyncio.wait_for(asyncio.shield(done), self._seconds)
+            return await asyncio.wait_for(asyncio.shield(done), MAX_PAGE_SECONDS)
         except TimeoutError:
             raise Refusal(BUSY) from None
 
