@@ -2,9 +2,12 @@
 """What an outlet of releases keeps in the coordinator's database."""
 
 from collections.abc import Callable
+from typing import Final
 
 from quorumseal.kernel.documents import Document, read_file, write_file
 from quorumseal.proofs.strict_json.objects import Digest
+
+AGENDA: Final = "agenda"
 
 
 class Agenda(Document):

@@ -7,7 +7,7 @@ Stock tools know no revocation.  So nothing is made for a break-glass, and one r
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
-from typing import Final, TypeAlias
+from typing import TypeAlias
 
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.rules import labels
@@ -17,14 +17,13 @@ from quorumseal.rules.policies import LoggedPolicy
 from quorumseal.rules.publication import witnessed_since
 from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.state import LogState
-from quorumseal.seams.deliveries import Agenda, Delivered, find_delivered, keep_delivered
+from quorumseal.seams.deliveries import AGENDA, Agenda, Delivered, find_delivered, keep_delivered
 from quorumseal.seams.host import reporting
 from quorumseal.seams.outlets import MAX_PAUSE_SECONDS, WAIT_SECONDS, OutletHost
 from quorumseal.value import replace
 
 Edition: TypeAlias = Callable[[LogState, Case], str]
 """What a delivery depends on beside its release, such as a key.  If that changes, it is made anew."""
-_AGENDA: Final = "agenda"
 
 
 def publish_beside(
@@ -72,7 +71,7 @@ class ReleaseOutlet:
 
     def work(self, stop: threading.Event, *, wait_seconds: float = 0) -> None:
         """Note what is new in the log, and deliver what is due."""
-        kept = self._host.recall(self._add_on, _AGENDA)
+        kept = self._host.recall(self._add_on, AGENDA)
         agenda = Agenda() if kept is None else read_file(kept, Agenda)
         if self._host.entries(agenda.position, wait_seconds=wait_seconds):
             with self._host.log() as (state, history):
@@ -91,7 +90,7 @@ class ReleaseOutlet:
                 settled.add(release)
         agenda = replace(agenda, due=tuple(each for each in agenda.due if each not in settled))
         if (written := write_file(agenda)) != kept:
-            self._host.remember(self._add_on, _AGENDA, written)
+            self._host.remember(self._add_on, AGENDA, written)
 
     def _try(self, release: str) -> bool:
         due, pause = self._put_off.get(release, (0, WAIT_SECONDS))

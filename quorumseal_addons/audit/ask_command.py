@@ -28,7 +28,7 @@ _TOPICS: Final = {name: topic for name, (topic, _) in QUESTIONS.items()} | {
 _WORDS: Final = {"signed": "NAME", "sample": "SEED"}
 
 ABOUT: Final = "Answers one question from the replayed log.\n\n" + "\n".join(
-    f"  {f'{name} {_WORDS.get(name, str())}':14}{topic.asks}" for name, topic in _TOPICS.items()
+    f"  {name + ' ' + _WORDS.get(name, ''):14}{topic.asks}" for name, topic in _TOPICS.items()
 )
 
 

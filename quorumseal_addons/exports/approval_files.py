@@ -2,16 +2,10 @@
 """Each approval as the files that cosign, openssl and ssh-keygen read."""
 
 from collections.abc import Iterable
-from textwrap import wrap
-from typing import Final
 
-from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE
+from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE, write_ssh_signature
 from quorumseal.proofs.signatures.dsse import PAYLOAD_TYPE, pre_authentication_encoding
-from quorumseal.proofs.signatures.encodings import encode_base64, ssh_string
 from quorumseal_addons.images.approvals import SignedApproval
-
-_SSH_BEGINNING: Final = b"SSHSIG" + (1).to_bytes(4)
-_SSH_LINE_CHARS: Final = 70
 
 
 def files_for_cosign(approvals: Iterable[SignedApproval]) -> dict[str, bytes]:
@@ -30,8 +24,6 @@ def bare_files(approval: SignedApproval) -> dict[str, bytes]:
     files = {f"{name}.signed": pre_authentication_encoding(PAYLOAD_TYPE, envelope.payload)}
     if key.is_plain:
         return files | {f"{name}.sig": signature}
-    parts = key.ssh_blob, STATEMENT_NAMESPACE.encode(), b"", b"sha512", signature
-    lines = wrap(encode_base64(_SSH_BEGINNING + b"".join(map(ssh_string, parts))), _SSH_LINE_CHARS)
-    armoured = "\n".join(["-----BEGIN SSH SIGNATURE-----", *lines, "-----END SSH SIGNATURE-----", ""])
+    armoured = write_ssh_signature(key.ssh_blob, STATEMENT_NAMESPACE, signature)
     allowed = f'{name} namespaces="{STATEMENT_NAMESPACE}" {key.ssh_line}\n'
-    return files | {f"{name}.sig": armoured.encode(), f"{name}.signers": allowed.encode()}
+    return files | {f"{name}.sig": armoured, f"{name}.signers": allowed.encode()}

@@ -31,7 +31,7 @@ _CODES: Final = {
     "evidence is missing or unreadable": "evidence-missing evidence-unreadable",
     "files were not looked into": "inspector-failed not-compared image-unread",
     "files could not be read": "unreadable baseline-unreadable unread-files",
-    "the release before was not at hand": "baseline-missing baseline-evidence",
+    "the release before was not at hand": "baseline-missing",
     "files hide from their readers": "writes-outside hidden-names duplicate-names",
     "an approver lacked files, or had other bytes": "files-missing other-bytes",
     "what an approver found is missing": "findings-missing",

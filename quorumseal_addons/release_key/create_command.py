@@ -3,13 +3,14 @@
 
 import json
 import sys
-from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from argparse import ArgumentParser, Namespace
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
 from quorumseal.cli.dialogue import read_passphrase
 from quorumseal.cli.files import replace_file
+from quorumseal.cli.options import read_name
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.consumer.knowledge import read_trust_file
 from quorumseal.governance.commented_file import write_release_key
@@ -18,9 +19,7 @@ from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.sources import create_key_file, read_public_key, unlock_key
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.record.marks import Mark
-from quorumseal.refusal import FormatError
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.value import Value, plain
@@ -58,7 +57,7 @@ class Setup(Value):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
-    add("--product", action="append", default=[], required=True, type=_read_product, help="one that it signs")
+    add("--product", action="append", required=True, type=read_name, help="one that it signs")
     add("--trust", metavar="FILE", help="a trust file from a signer, and never from the coordinator")
     add(
         "--folder",
@@ -162,10 +161,3 @@ def _draw_lines(screen: Screen, heading: str, lines: Iterable[str]) -> None:
     screen.line(heading)
     for line in lines:
         screen.command("", line)
-
-
-def _read_product(text: str) -> str:
-    try:
-        return check_name(text)
-    except FormatError:
-        raise ArgumentTypeError("write it as the policy does, like widget") from None

@@ -1,15 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Files for ``ssh-keygen -Y verify`` (OpenSSH, PROTOCOL.sshsig)."""
 
-from textwrap import wrap
 from typing import Final
 
-from quorumseal.proofs.signatures.authenticators import signed_by_openssh
-from quorumseal.proofs.signatures.encodings import encode_base64, ssh_string
+from quorumseal.proofs.signatures.authenticators import signed_by_openssh, write_ssh_signature
+from quorumseal.proofs.signatures.encodings import ssh_string
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey, Scheme
 
 NAMESPACE: Final = "file"
-_MAGIC, _VERSION, _LINE_CHARS = b"SSHSIG", (1).to_bytes(4), 70
 
 
 def ssh_signature(message: bytes, key: PrivateKey) -> bytes:
@@ -17,9 +15,7 @@ def ssh_signature(message: bytes, key: PrivateKey) -> bytes:
     if key.public.scheme is Scheme.ECDSA_P256:
         made = b"".join(map(ssh_string, ecdsa_numbers(made)))
     signature = ssh_string(key.public.ssh_type) + ssh_string(made)
-    parts = key.public.ssh_blob, NAMESPACE.encode(), b"", b"sha512", signature
-    lines = wrap(encode_base64(_MAGIC + _VERSION + b"".join(map(ssh_string, parts))), _LINE_CHARS)
-    return "\n".join(["-----BEGIN SSH SIGNATURE-----", *lines, "-----END SSH SIGNATURE-----", ""]).encode()
+    return write_ssh_signature(key.public.ssh_blob, NAMESPACE, signature)
 
 
 def allowed_signer(key: PublicKey, name: str) -> bytes:

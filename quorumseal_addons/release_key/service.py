@@ -6,6 +6,7 @@ from contextlib import suppress
 from typing import Final
 
 from quorumseal.refusal import Refusal
+from quorumseal.seams.deliveries import AGENDA
 from quorumseal.seams.outlets import OutletHost
 from quorumseal_addons.release_key import FOLDER
 from quorumseal_addons.release_key.shares.keeper import Keeper
@@ -29,5 +30,5 @@ def _has_work(host: OutletHost) -> bool:
     with suppress(Refusal):  # not founded yet, or the database is away
         with host.log() as (state, _):
             has_key = bool(state.policy.release_keys)
-        return has_key or host.recall(FOLDER, "agenda") is not None
+        return has_key or host.recall(FOLDER, AGENDA) is not None
     return False

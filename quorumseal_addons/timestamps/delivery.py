@@ -37,7 +37,6 @@ class Authority(Value):
 
     address: HttpAddress
     root: Certificate
-    seconds: float = MAX_CALL_SECONDS
 
     @classmethod
     def read(cls, fields: Fields, folder: Path) -> Self:
@@ -48,7 +47,7 @@ class Authority(Value):
         return cls(address=address, root=load_root(str(folder / fields.text("root"))))
 
     def fetch_answer(self, message: bytes) -> bytes:
-        nonce, client = secrets.randbits(_NONCE_BITS), HttpClient(seconds=self.seconds)
+        nonce, client = secrets.randbits(_NONCE_BITS), HttpClient(seconds=MAX_CALL_SECONDS)
         try:
             question = write_question(message, nonce)
             answer = client.call("POST", self.address, _HEADERS, question, max_bytes=MAX_ANSWER_BYTES)

@@ -6,8 +6,7 @@ functions, the single signer, every certificate's validity at the stated time, a
 """
 
 import re
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
 from datetime import UTC, datetime, timedelta
 from hashlib import sha256
 from typing import Final
@@ -66,11 +65,8 @@ def load_root(path: str) -> x509.Certificate:
         root = _load_certificate(read_pem(pem, "CERTIFICATE")[1])
         root.verify_directly_issued_by(root)
     except Exception:  # the libraries raise errors of many types
-        reason, next_step = (
-            f"{as_word(path)} is not one root certificate in PEM",
-            "Get it from the authority.",
-        )
-        raise ExplainedError("usage.certificate", reason, next_step) from None
+        reason = f"{as_word(path)} is not one root certificate in PEM"
+        raise ExplainedError("usage.certificate", reason, "Get it from the authority.") from None
     return root
 
 
@@ -88,7 +84,7 @@ def open_answer(
 ) -> Timestamp:
     """Return the timestamp of a ``TimeStampResp``, if this authority has made it for this message."""
     _require(len(answer) <= MAX_ANSWER_BYTES, "malformed")
-    with _parsing():
+    try:
         answer, parts = _take_apart(answer)
         response = decode_timestamp_response(answer)
         info, signed = response.tst_info, response.signed_data
@@ -104,6 +100,10 @@ def open_answer(
         _check_signature(response, path, message)
         latest = at + error
         return Timestamp(latest=latest + timedelta(microseconds=-latest.microsecond % 1000), answer=answer)
+    except ExplainedError:
+        raise
+    except Exception:  # the libraries parse on demand, and raise errors of many types
+        raise _refuse("malformed") from None
 
 
 def _refuse(why: str) -> ExplainedError:
@@ -114,16 +114,6 @@ def _refuse(why: str) -> ExplainedError:
 def _require(holds: bool, why: str) -> None:
     if not holds:
         raise _refuse(why)
-
-
-@contextmanager
-def _parsing() -> Iterator[None]:
-    try:
-        yield
-    except ExplainedError:
-        raise
-    except Exception:  # the libraries parse on demand, and raise errors of many types
-        raise _refuse("malformed") from None
 
 
 def _take_apart(answer: bytes) -> tuple[bytes, list[der.DerElement]]:

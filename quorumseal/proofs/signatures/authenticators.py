@@ -13,7 +13,7 @@ from base64 import urlsafe_b64encode
 from collections.abc import Callable
 from typing import Final, TypeAlias
 
-from quorumseal.proofs.signatures.encodings import SshReader, der_from_ssh, ssh_string
+from quorumseal.proofs.signatures.encodings import SshReader, der_from_ssh, ssh_string, write_pem
 from quorumseal.refusal import BadSignatureError, InvalidKeyError, quoted
 
 STATEMENT_NAMESPACE: Final = "quorumseal"
@@ -37,6 +37,12 @@ def signed_by_openssh(message: bytes, namespace: str) -> bytes:
     """Return what ``ssh-keygen -Y`` signs for a message (OpenSSH, PROTOCOL.sshsig)."""
     parts = namespace.encode(), b"", b"sha512", hashlib.sha512(message).digest()
     return b"SSHSIG" + b"".join(map(ssh_string, parts))
+
+
+def write_ssh_signature(ssh_blob: bytes, namespace: str, signature: bytes) -> bytes:
+    """Return the file that ``ssh-keygen -Y verify`` reads."""
+    parts = ssh_blob, namespace.encode(), b"", b"sha512", signature
+    return write_pem("SSH SIGNATURE", b"SSHSIG" + (1).to_bytes(4) + b"".join(map(ssh_string, parts)))
 
 
 def is_page_origin(text: str) -> bool:

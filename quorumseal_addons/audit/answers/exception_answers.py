@@ -67,10 +67,8 @@ def list_break_glass(audit: Audit) -> Iterator[AuditRow]:
         reports = [each for each in case.declared if isinstance(each.declaration, Report)]
         ratified_at, reported_at = _find_ratification(case, audit), reports[0].at if reports else None
         if case.is_committed:
-            ratification, report = (
-                _word_ratification(case, ratified_at, audit),
-                _word_report(case, reported_at, audit),
-            )
+            ratification = _word_ratification(case, ratified_at, audit)
+            report = _word_report(case, reported_at, audit)
             mark = min(ratification[0], report[0], key=lambda each: each.rank)
             duties = f"{ratification[1]}; {report[1]}"
             says = f"{_approvers_text(case)} released {case.release} by break-glass: {duties}"

@@ -77,10 +77,8 @@ class Conduct:
         elif due is not None:
             code, says = "committed", f"It committed {about}, though that was {due}"
         elif until := commits_at(case, before):
-            code, says = (
-                "veto-window",
-                f"It committed {about}, though a veto was open until {time_text(until)}",
-            )
+            code = "veto-window"
+            says = f"It committed {about}, though a veto was open until {time_text(until)}"
         else:
             code, says = "committed", f"It committed {about} with an approval by a blocked key"
         self._add(code, says, entry.at, before.size)

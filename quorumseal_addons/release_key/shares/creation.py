@@ -3,10 +3,11 @@
 
 import sys
 import time
-from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from argparse import ArgumentParser, Namespace
 from typing import Final
 
 from quorumseal.cli.dialogue import add_yes_option
+from quorumseal.cli.options import read_name
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.governance.changes import Wishes
 from quorumseal.governance.holders import agents_of, check_needed
@@ -14,9 +15,8 @@ from quorumseal.governance.plan import plan_of
 from quorumseal.governance.words import all_of
 from quorumseal.kernel.policy import Policy, ReleaseKey
 from quorumseal.kernel.signers import Key
-from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.record.marks import Mark
-from quorumseal.refusal import FormatError, Refusal
+from quorumseal.refusal import Refusal
 from quorumseal.rules.terms import MAX_HOLDERS, MIN_NEEDED_HOLDERS, KeyHolders, Making
 from quorumseal.seams.host import AgentHost, add_host_options, open_host
 from quorumseal.seams.proposals import propose
@@ -114,7 +114,4 @@ def _order(host: AgentHost, order: KeyOrder) -> SharedKey:
 
 
 def _read_names(text: str) -> frozenset[str]:
-    try:
-        return frozenset(check_name(each.strip()) for each in text.split(","))
-    except FormatError:
-        raise ArgumentTypeError("write it like alice,bob,carol") from None
+    return frozenset(read_name(each.strip()) for each in text.split(","))

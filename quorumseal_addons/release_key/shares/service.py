@@ -45,10 +45,8 @@ def hold(host: AgentHost, stop: threading.Event, warn: Callable[[str], None]) ->
                 question = host.call(
                     HOLDING, write_message(holder.make_call(answer)), wait_seconds=WAIT_SECONDS
                 )
-                answer, pause = (
-                    answer_or_refuse(holder, question, warn) if question else None,
-                    MIN_PAUSE_SECONDS,
-                )
+                answer = answer_or_refuse(holder, question, warn) if question else None
+                pause = MIN_PAUSE_SECONDS
                 if answer is None:
                     stop.wait(pause)  # a coordinator that never waits must not keep this machine busy
         except Refusal as refusal:

@@ -254,13 +254,11 @@ def check_dealing(plan: SharingPlan, dealing: Dealing, old: SharedKey | None = N
             raise ShareError(f"{dealing.dealer} deals another secret than their share")
 
 
-def find_wrong_dealers(
-    made: SharedKey, name: str, agent: Ed25519PrivateKey, old: SharedKey | None = None
-) -> Iterator[str]:
+def find_wrong_dealers(made: SharedKey, name: str, agent: Ed25519PrivateKey) -> Iterator[str]:
     """Yield the dealers whose dealing is wrong, or whose share for this holder is."""
     for each in made.dealings:
         try:
-            check_dealing(made.plan, each, old)
+            check_dealing(made.plan, each)
             share = _open(made.plan, each, name, agent)
             if multiply_base(share) != evaluate_public(each.commitments, made.plan.number_of(name)):
                 yield each.dealer

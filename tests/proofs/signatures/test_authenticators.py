@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE
-from quorumseal.proofs.signatures.encodings import SshReader, encode_base64, ssh_string, write_pem
+from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE, write_ssh_signature
+from quorumseal.proofs.signatures.encodings import SshReader, encode_base64, read_pem, ssh_string
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey, Scheme
 from quorumseal.refusal import BadSignatureError, InvalidKeyError
 from quorumseal.value import replace
@@ -132,8 +132,8 @@ def test_ssh_keygen_accepts_each_signature(vector: dict[str, str], tmp_path: Pat
     signers, signature = tmp_path / "signers", tmp_path / "signature"
     kind = SshReader(key.ssh_blob).string().decode()
     signers.write_text(f"alice {kind} {encode_base64(key.ssh_blob)}\n")
-    parts = key.ssh_blob, STATEMENT_NAMESPACE.encode(), b"", b"sha512", bytes.fromhex(vector["signature"])
-    signature.write_bytes(write_pem("SSH SIGNATURE", b"SSHSIG\0\0\0\1" + b"".join(map(ssh_string, parts))))
+    made = bytes.fromhex(vector["signature"])
+    signature.write_bytes(write_ssh_signature(key.ssh_blob, STATEMENT_NAMESPACE, made))
     verify = ["ssh-keygen", "-Y", "verify", "-f", str(signers), "-I", "alice", "-n", STATEMENT_NAMESPACE]
     subprocess.run(
         [*verify, "-s", str(signature)],
@@ -169,3 +169,8 @@ def test_the_numbers_of_a_signature_have_no_zeros_to_spare(zeros: int) -> None:
     padded = ssh_string(bytes(zeros) + numbers.string()) + ssh_string(numbers.string())
     with refuses(BadSignatureError, "is malformed"):
         key.public.verify(ssh_string(kind) + ssh_string(padded) + rest, b"yes")
+
+
+def test_a_signature_file_has_key_namespace_hash_and_signature() -> None:
+    _, written = read_pem(write_ssh_signature(b"key", "file", b"made"), "SSH SIGNATURE")
+    assert written == b"SSHSIG\0\0\0\1\0\0\0\3key\0\0\0\4file\0\0\0\0\0\0\0\6sha512\0\0\0\4made"

@@ -83,13 +83,13 @@ def test_a_key_is_handed_on_and_keeps_its_public_half() -> None:
     dealings = tuple(hand_on(old, plan, name, AGENTS[name], RANDOM.randbytes) for name in ("carol", "alice"))
     made = SharedKey(plan=plan, dealings=dealings)
     assert made.public_key == old.public_key
-    assert not list(find_wrong_dealers(made, "dan", AGENTS["dan"], old))
+    assert not list(find_wrong_dealers(made, "dan", AGENTS["dan"]))
     old.public_key.verify(_sign(made, ("bob", "dan", "frank")), b"m")
     fresh = deal_new_secret(plan, "alice", AGENTS["alice"], RANDOM.randbytes)
     with pytest.raises(Refusal, match="another secret"):
         check_dealing(plan, fresh, old)
     wrong = replace(made, dealings=(dealings[0], fresh))
-    assert list(find_wrong_dealers(wrong, "dan", AGENTS["dan"], old)) == ["alice"]
+    assert wrong.public_key != old.public_key  # by this a new holder sees it, who has no old shares
 
 
 def test_a_dealer_who_deals_wrong_is_named() -> None:
