@@ -37,7 +37,10 @@ same yes signs your approval.
   quorumseal start widget@1.0 --image registry.acme.example/widget:1.0
   quorumseal start widget@1.0    the same files again: ratifies a break-glass
   quorumseal start --again       all that a revoked key made void"""
-_NOT_FOR_JOBS: Final = ("again", "person", "lift", "waive", "why", "check", "deadline", "supersede", "out")
+_NOT_FOR_JOBS: Final = (
+    *("again", "person", "lift", "waive", "why", "deadline", "supersede"),
+    *("check", "role", "despite", "source", "out"),
+)
 
 
 def add_arguments(parser: ArgumentParser) -> None:

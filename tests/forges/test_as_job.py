@@ -45,6 +45,7 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
         ("file --as-job host:1", "", "the forge offers none"),
         ("file --as-job host:1", "a secret\n", "what it has is none"),
         ("file --as-job host:1/abc", "a.b.c", "--as-job takes HOST:PORT"),
+        ("file --as-job host:1 --role release", "a.b.c", "and nothing else"),
         ("file --as-job host:1 --waive tests", "a.b.c", "and nothing else"),
         ("--print-audience", "", "A job names a release, its files"),
     ],
