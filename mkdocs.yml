@@ -64,6 +64,7 @@ nav:
       - CHANGELOG.md
       - SECURITY.md
       - CONTRIBUTING.md
+      - docs/releasing.md
       - docs/adr/README.md
   - Reference: # the other pages of docs/ follow by themselves
       - docs/vocabulary.md

@@ -1,0 +1,24 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Archives that say nothing of the machine on which they were packed."""
+
+import hashlib
+import tarfile
+from pathlib import Path
+
+
+def pack(folder: Path, archive: Path, at: int) -> None:
+    """Pack what is in a folder.  Not compressed: two versions of zlib may differ."""
+
+    def plain(entry: tarfile.TarInfo) -> tarfile.TarInfo:
+        mode = 0o755 if entry.mode & 0o100 else 0o644
+        entry.mtime, entry.mode, entry.uid, entry.gid, entry.uname, entry.gname = at, mode, 0, 0, "", ""
+        return entry
+
+    with tarfile.open(archive, "w", format=tarfile.USTAR_FORMAT) as packed:
+        for path in sorted(folder.rglob("*")):
+            packed.add(path, path.relative_to(folder).as_posix(), recursive=False, filter=plain)
+
+
+def sha256_of(file: Path) -> str:
+    with file.open("rb") as opened:
+        return hashlib.file_digest(opened, "sha256").hexdigest()

@@ -1,0 +1,63 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Makes all files of a release.  ``scripts/release`` runs it in a clean checkout."""
+
+import os
+import shutil
+import subprocess
+import sys
+import tomllib
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from scripts.releasing import components
+from scripts.releasing.archives import pack, sha256_of
+from scripts.releasing.image import build_image, choose_base
+
+GO = "go1.26.8"
+"""Each version compiles other bytes.  Any other Go fetches this one, and checks it."""
+
+
+def run(*words: str | Path, **variables: str) -> str:
+    return subprocess.check_output(words, env={**os.environ, **variables}, text=True).strip()
+
+
+def make_release(folder: Path, scratch: Path) -> None:
+    base = choose_base()
+    if missing := [each for each in ("go", "buildah") if shutil.which(each) is None]:
+        raise SystemExit(f"A release needs {' and '.join(missing)}: see docs/releasing.md.")
+    version = tomllib.loads(Path("pyproject.toml").read_text())["project"]["version"]
+    commit, seconds = run("git", "rev-list", "-1", "--no-commit-header", "--format=%H %ct", "HEAD").split()
+    at, stem = int(seconds), f"quorumseal-{version}"
+    os.environ.update(SOURCE_DATE_EPOCH=seconds, GOTOOLCHAIN=GO)
+
+    # First, while the checkout has nothing but the commit.
+    run(sys.executable, "-m", "hatchling", "build", "--directory", folder)
+    wheel = folder / f"{stem}-py3-none-any.whl"
+    for name in ("coordinator", "programs"):
+        pins = Path(f"requirements/{name}.txt").read_text()
+        ours = f"./{wheel.name} --hash=sha256:{sha256_of(wheel)}\n"
+        (folder / f"requirements-{name}.txt").write_text(pins + ours)
+
+    programs = map(Path, run("scripts/build-verifier", "all", DIST=str(folder)).splitlines())
+    inside = {each.name: [*components.list_go_modules(each)] for each in programs}
+    run("scripts/build-action", DIST=str(scratch))
+    for name in ("github-action", "gitlab-component"):
+        pack(scratch / name, folder / f"{stem}-{name}.tar", at)
+
+    image, layout = folder / f"{stem}-image.tar", scratch / "layout"
+    base_id = build_image(base, layout, scratch / "store", at)
+    pack(layout, image, at)
+    inside[image.name] = [components.describe_base(base, base_id), *components.list_python_packages(layout)]
+
+    listed = components.write_components(version, commit, inside)
+    (folder / f"{stem}.cdx.json").write_text(listed)
+    sums = "".join(f"{sha256_of(each)}  {each.name}\n" for each in sorted(folder.iterdir()))
+    (folder / "SHA256SUMS").write_text(sums)
+
+
+if __name__ == "__main__":
+    try:
+        with TemporaryDirectory() as temporary:
+            make_release(Path(sys.argv[1]), Path(temporary))
+    except subprocess.CalledProcessError as error:  # the program has said why
+        sys.exit(f"No release was made: {error.cmd[0]} ended with {error.returncode}.")

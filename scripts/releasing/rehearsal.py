@@ -1,0 +1,175 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Plays ``docs/releasing.md``.  The coordinator runs in the image that is released."""
+
+import json
+import os
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+import sys
+import time
+import tomllib
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from scripts.releasing.image import buildah
+from tests.stage.team import Team, gather
+
+ROOT = Path(__file__).resolve().parents[2]
+EXAMPLE = ROOT / "docs/examples/releasing"
+MAX_REBUILD_SECONDS = 1800
+PASSED_ON = ("BASE", "GOCACHE", "GOMODCACHE", "GOPROXY", "SSL_CERT_FILE")
+"""An agent gives its build no variables.  Without GOCACHE, Go compiles everything anew."""
+
+
+def run(*words: str | Path, cwd: Path | None = None) -> str:
+    return subprocess.check_output(words, cwd=cwd, text=True).strip()
+
+
+def expect(holds: bool, what: str) -> None:
+    if not holds:
+        raise SystemExit(f"FAILED: {what}")
+    print(f"ok  {what}", flush=True)
+
+
+def rehearse(folder: Path) -> None:
+    repository, files = folder / "repository", folder / "release"
+    run("git", "clone", "--quiet", "--config=advice.detachedHead=false", ROOT, repository)
+    version = tomllib.loads((repository / "pyproject.toml").read_text())["project"]["version"]
+    run("git", "-c", "tag.gpgSign=false", "tag", "--force", f"v{version}", cwd=repository)
+    # The rebuilder has neither, so its digests would differ if they got in.
+    (repository / "quorumseal/untracked.py").write_text("")
+    (repository / "README.md").write_text("not committed")
+    print(run(repository / "scripts/release", f"v{version}", files), flush=True)
+    play(folder, files, version, repository)
+
+
+def play(folder: Path, files: Path, version: str, repository: Path) -> None:
+    with gather(folder) as team, serve_from_image(team, files / f"quorumseal-{version}-image.tar") as invited:
+        team.forks = False
+        joining = [
+            team.spawn(name, f"join {line} --new-key --no-passphrase --no-at-login --yes")
+            for name, line in invited.items()
+        ]
+        for process in joining:
+            team.finish(process)
+        approve(team, files, version)
+        rebuild(team, files, version, repository)
+        download = team.machine("stranger")
+        team.run("alice", f"fetch quorumseal@{version} --to {shlex.quote(str(download))}")
+        team.give("stranger", team.machine("alice") / ".quorumseal/trust.json")
+        shutil.copytree(files, download / "files")
+        install(team, version)
+
+
+@contextmanager
+def serve_from_image(team: Team, image: Path) -> Iterator[dict[str, str]]:
+    """Yield the invitations.  User, variables, volume and command are those of the image."""
+    with TemporaryDirectory() as store:
+        tool = buildah(Path(store))
+        container = run(*tool, "from", "--quiet", f"oci-archive:{image}")
+        settings = json.loads(run(*tool, "inspect", container))["OCIv1"]["config"]
+        run(*tool, "copy", "--quiet", "--chmod=644", container, EXAMPLE / "policy.toml", "/policy.toml")
+        inside = [*tool, "run", "--isolation=chroot", container, "--"]
+        expect(run(*inside, "id", "-u") == "10001", "the image does not run as root")
+        start = [*inside, *settings["Entrypoint"]]
+        init = f"coordinator init quorumseal --policy /policy.toml --address {team.address} --json"
+        invited = json.loads(run(*start, *init.split(), "--listen", team.address))["invitations"]
+        with (
+            (team.folder / "coordinator.log").open("w") as log,
+            subprocess.Popen(
+                [*start, *settings["Cmd"]], stdout=subprocess.PIPE, stderr=log, start_new_session=True
+            ) as served,
+        ):
+            try:
+                expect(bool(served.stdout and served.stdout.readline()), "the image's coordinator serves")
+                yield invited
+            finally:
+                os.killpg(served.pid, signal.SIGTERM)
+
+
+def approve(team: Team, files: Path, version: str) -> None:
+    release, folder = f"quorumseal@{version}", shlex.quote(str(files))
+    sign(team, "alice", f"start {release} {folder} --evidence {folder}/quorumseal-{version}.cdx.json")
+    shown = sign(team, "bob", f"approve {release} {folder}")
+    expect("packages inside" in shown, "the inspector reads the list of components")
+    record = team.run("alice", f"show {release} --json", ends=None).json["record"]
+    expect(record["verdict"]["state"] == "waiting", "two maintainers are not enough")
+
+
+def sign(team: Team, name: str, line: str) -> str:
+    """A first release has warnings, since all in it is new.  They are printed, and then passed."""
+    answer = team.run(name, f"{line} --yes", ends=None)
+    print(answer.out, flush=True)
+    if answer.code == "review.warnings" and (despite := re.search(r"--despite \S+", answer.text)):
+        answer = team.run(name, f"{line} --yes {despite[0]} --why 'A rehearsal.'", ends=None)
+    if answer.exit:
+        raise SystemExit(f"FAILED: {name} could not sign\n{answer.err}")
+    return answer.text
+
+
+def rebuild(team: Team, files: Path, version: str, repository: Path) -> None:
+    elsewhere = team.machine("elsewhere")
+    variables = [f"{name}={os.environ[name]}" for name in PASSED_ON if name in os.environ]
+    variables += [f"TMPDIR={elsewhere}", "TZ=Pacific/Kiritimati", "LC_ALL=C"]
+    # The agent removes its build once the release is decided, so the digests are kept.
+    script = 'umask 077 && "$1" "$2" && cp SHA256SUMS "$TMPDIR/part" && mv "$TMPDIR/part" "$TMPDIR/sums"'
+    command = ["env", *variables, "sh", "-c", script, "-", str(EXAMPLE / "rebuild"), str(repository)]
+    settings = team.machine("rebuilder") / ".quorumseal/agent.toml"
+    added = f'artifacts = "built"\napprove_matching = true\n[rebuild]\ncommand = {json.dumps(command)}\n'
+    settings.write_text(settings.read_text() + added)
+    log, sums = team.folder / "rebuilder.log", elsewhere / "sums"
+    with log.open("w") as written:
+        agent = team.spawn("rebuilder", "agent run", stdout=written, stderr=written)
+    try:
+        until = time.monotonic() + MAX_REBUILD_SECONDS
+        while not sums.exists():
+            if agent.poll() is not None or "rebuild for" in log.read_text() or time.monotonic() > until:
+                raise SystemExit("FAILED: the rebuild")
+            time.sleep(1)
+        first, second = (each.read_text().splitlines() for each in (files / "SHA256SUMS", sums))
+        for line in set(second) - set(first):
+            print(f"differs: {line}")
+        expect(first == second, "another folder, time, zone and umask give the same digests")
+        waits = [team.spawn(name, f"wait quorumseal@{version} --timeout 280") for name in ("alice", "bob")]
+        ended = [team.finish(each, ends=None).exit for each in waits]
+        expect(ended == [0, 0], "the rebuilder approves, and the release is published")
+    finally:
+        agent.terminate()  # it ends its build
+        team.finish(agent, ends=None)
+        print(log.read_text(), flush=True)
+
+
+def install(team: Team, version: str) -> None:
+    download = team.machine("stranger")
+    files, installed = download / "files", download / "installed/bin"
+    options = f"verify files --trust trust.json --product quorumseal --version {version}"
+    print(team.run("stranger", options).out)
+    run(sys.executable, "-m", "venv", installed.parent)
+    pinned = "install --quiet --require-hashes --only-binary=:all: --requirement requirements-programs.txt"
+    run(installed / "pip", *pinned.split(), cwd=files)
+    verifiers = [installed / "quorumseal", "verify"], [files / "quorumseal-verify-linux-amd64"]
+
+    def verify() -> list[int]:
+        lines = ([*each, *options.split()[1:]] for each in verifiers)
+        return [
+            subprocess.run(each, cwd=download, capture_output=True, check=False).returncode for each in lines
+        ]
+
+    expect(verify() == [0, 0], "the installed wheel and the released Go program verify the release")
+    with (files / f"quorumseal-{version}-py3-none-any.whl").open("ab") as wheel:
+        wheel.write(b"!")
+    expect(verify() == [3, 3], "both refuse it with one byte more")
+
+
+if __name__ == "__main__":
+    os.environ.pop("PYTHONPATH", None)  # or the installed wheel would run this checkout's code
+    with TemporaryDirectory() as temporary:
+        kept = Path(sys.argv[1] if sys.argv[1:] else f"{temporary}/rehearsal").resolve()
+        kept.mkdir()
+        rehearse(kept)
+    print("The rehearsal passed.")

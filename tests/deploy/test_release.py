@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The cheap parts of a release.  ``scripts/rehearse`` makes a whole one, twice."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from quorumseal_addons.inspect.evidence.document import JsonPart
+from quorumseal_addons.inspect.evidence.forms import read_form
+from scripts.releasing.archives import pack
+from scripts.releasing.components import list_python_packages, write_components
+from scripts.releasing.image import choose_base
+from tests.stage.team import gather
+
+ROOT = Path(__file__).resolve().parents[2]
+# In place of the build, a program that says what it would have been given.
+ENVIRONMENT = f"#!/bin/sh\nmkdir -p .venv/bin && ln -s '{sys.executable}' .venv/bin/python\n"
+FILES = """import pathlib, sys
+seen = [(each.name, each.read_bytes(), oct(each.stat().st_mode)) for each in pathlib.Path().glob("*.txt")]
+pathlib.Path(sys.argv[1]).mkdir()
+pathlib.Path(sys.argv[1], "SHA256SUMS").write_text(repr(seen))
+"""
+
+
+def write(folder: Path, files: dict[str, str]) -> Path:
+    for name, text in files.items():
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(text)
+    return folder
+
+
+@pytest.mark.slow
+def test_a_release_is_made_of_the_commit_and_of_nothing_that_its_maker_has(tmp_path: Path) -> None:
+    committed = {"a.txt": "one\n", "scripts/environment": ENVIRONMENT, "scripts/releasing/files.py": FILES}
+    source = write(tmp_path / "source", {**committed, "scripts/__init__.py": ""})
+    shutil.copy(ROOT / "scripts/release", source / "scripts")
+    (source / "scripts/environment").chmod(0o755)
+    write(tmp_path, {"settings": "[user]\nname = alice\nemail = alice@acme.example\n"})
+    variables = {**os.environ, "GIT_CONFIG_GLOBAL": str(tmp_path / "settings")}
+    for line in ("init", "add .", "commit --message first"):
+        subprocess.run(["git", *line.split()], cwd=source, env=variables, check=True, capture_output=True)
+    write(tmp_path, {"settings": "[core]\nautocrlf = true\n"})
+    write(
+        source, {"a.txt": "two\n", "untracked.txt": "", "scripts/releasing/files.py": "raise SystemExit(9)"}
+    )
+
+    def release(commit: str) -> tuple[int, str]:
+        words = [str(source / "scripts/release"), commit, "made"]
+        ended = subprocess.run(
+            words, cwd=tmp_path, env=variables, umask=0o077, capture_output=True, text=True, check=False
+        )
+        return ended.returncode, ended.stdout + ended.stderr
+
+    assert release("v9") == (2, "scripts/release: v9 is no commit of this repository\n")
+    assert release("HEAD") == (0, r"[('a.txt', b'one\n', '0o100644')]")
+    assert release("HEAD") == (2, "scripts/release: made is there already; name a new folder\n")
+
+
+def test_an_archive_does_not_depend_on_order_time_or_umask(tmp_path: Path) -> None:
+    one, other = (
+        write(tmp_path / "one", {"a": "1", "b/c": "2"}),
+        write(tmp_path / "other", {"b/c": "2", "a": "1"}),
+    )
+    (other / "a").chmod(0o600)
+    os.utime(other / "b", (9, 9))
+    for folder in (one, other):
+        pack(folder, folder.with_suffix(".tar"), 1_800_000_000)
+    assert one.with_suffix(".tar").read_bytes() == other.with_suffix(".tar").read_bytes()
+
+
+def test_a_base_that_can_move_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(ROOT)
+    monkeypatch.setenv("BASE", f"python:3.13@sha256:{'0' * 64}")
+    assert choose_base() == os.environ["BASE"]
+    monkeypatch.setenv("BASE", "python:3.13")
+    with pytest.raises(SystemExit, match="not pinned"):
+        choose_base()
+
+
+def test_the_list_of_components_has_what_is_in_the_image_and_our_inspector_reads_it(tmp_path: Path) -> None:
+    name = "opt/quorumseal/lib/python3.13/site-packages/Py_NaCl-1.6.dist-info/METADATA"
+    layer = write(tmp_path / "layer", {name: "Name: Py_NaCl\nVersion: 1.6\n"})
+    index, manifest = {"manifests": [{"digest": "sha256:aa"}]}, {"layers": [{"digest": "sha256:bb"}]}
+    write(tmp_path, {"index.json": json.dumps(index), "blobs/sha256/aa": json.dumps(manifest)})
+    pack(layer, tmp_path / "blobs/sha256/bb", 0)
+    listed = json.loads(write_components("1.0", "0" * 40, {"image.tar": [*list_python_packages(tmp_path)]}))
+    assert listed["dependencies"] == [{"ref": "image.tar", "dependsOn": ["pkg:pypi/py-nacl@1.6"]}]
+    assert read_form(JsonPart(listed)).text == "1 package inside"
+
+
+@pytest.mark.slow
+def test_the_projects_own_policy_needs_the_rebuilder(tmp_path: Path) -> None:
+    with gather(tmp_path) as team:
+        team.give("alice", ROOT / "docs/examples/releasing/policy.toml")
+        assert (
+            "needs 2 of maintainers and 1 of rebuilders" in team.run("alice", "policy check policy.toml").text
+        )
