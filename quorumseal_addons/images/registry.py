@@ -202,7 +202,7 @@ class Repository:
         if self._call("HEAD", f"blobs/{digest}").status == _OK:
             return digest
         begun = self._check_status(self._call("POST", "blobs/uploads/", body=b""), _ACCEPTED)
-        place = urljoin(f"{self._base}blobs/uploads/", begun.headers.get("location", ""))
+        place = self._join(f"{self._base}blobs/uploads/", begun.headers.get("location", ""))
         place += ("&" if "?" in place else "?") + urlencode({"digest": digest})
         put = self._call("PUT", place, {"Content-Type": "application/octet-stream"}, data)
         self._check_status(put, _CREATED)
@@ -257,7 +257,7 @@ class Repository:
         write: Callable[[bytes], object] | None = None,
     ) -> HttpAnswer:
         """Call the registry, and log in if it asks for it; ``write`` gets the body of a good answer."""
-        url = urljoin(self._base, place) if "://" not in place else place
+        url = self._join(self._base, place)
         answer = self._follow_redirects(method, url, headers or {}, body, most_bytes, write)
         if answer.status == _UNAUTHORISED:
             if method == "DELETE":  # not before: some refuse a login that asks for more than they know
@@ -288,7 +288,7 @@ class Repository:
                 )
             if answer.status not in REDIRECTS or method not in ("GET", "HEAD"):
                 return answer
-            url = urljoin(url, answer.headers.get("location", ""))
+            url = self._join(url, answer.headers.get("location", ""))
         raise ImageError("image.unreachable", f"{self.host} sends its readers round in circles")
 
     def _send(
@@ -320,6 +320,12 @@ class Repository:
             raise ImageError(
                 "image.unreachable", f"{address.host} does not answer as a registry: {reason}"
             ) from None
+
+    def _join(self, base: str, place: str) -> str:
+        try:
+            return urljoin(base, place)
+        except ValueError:
+            raise ImageError("image.unreachable", f"{self.host} leads to no address") from None
 
     def _address(self, url: str) -> HttpAddress:
         try:

@@ -121,6 +121,7 @@ def test_the_target_of_a_redirect_cannot_ask_for_the_credentials(
     [
         (BLOB.removeprefix("GET "), "in circles"),
         ("ftp://files.example/x", "leads to no address"),
+        ("https://[::2,2]/x", "leads to no address"),
         ("http://user@files.example/x", "leads to no address"),
     ],
 )
