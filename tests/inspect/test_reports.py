@@ -202,6 +202,8 @@ def test_a_file_is_known_by_its_content(
         ("other bytes", b'{"\xff":1}', "damaged"),
         ("deep", b'{"a":' * 100_000, "too deeply"),
         ("deep XML", b"<testsuite>" * 51, "too deeply"),
+        ("XML of an odd encoding", b'<?xml version="1.0" encoding="utf-7"?><testsuite/>', "damaged"),
+        ("XML of no encoding", b'<?xml version="1.0" encoding="none"?><testsuite/>', "damaged"),
         ("cut XML", b"<testsuite><testcase/>", "damaged"),
         ("entities", b'<!DOCTYPE testsuite [<!ENTITY a "a">]><testsuite/>', "a document type"),
         (

@@ -29,7 +29,7 @@ def read_junit(data: bytes) -> EvidenceReport:
         parser.Parse(data, True)
     except _OtherFormError:
         return EvidenceReport(topic=Topic.OTHER, text="XML, but no test report")
-    except expat.ExpatError as error:
+    except (expat.ExpatError, LookupError, ValueError) as error:  # the last two: of its encoding
         raise UnreadableEvidenceError(f"it is damaged: {error}") from None
     return tests.report()
 
