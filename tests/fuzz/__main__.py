@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Fuzz the readers of foreign bytes, one after the other.  Times are of the processor, not of the wall."""
+
+import math
+import os
+import re
+import resource
+import shutil
+import subprocess
+import sys
+import time
+from argparse import ArgumentParser
+from pathlib import Path
+from typing import Final
+
+from tests.fuzz.run import fuzz, minimise
+from tests.fuzz.target import GO_TARGETS, NAMES
+
+PROJECT: Final = Path(__file__).parents[2]
+LONGEST: Final = ("bundle", "status", "archives")
+_GO: Final = {**os.environ, "CGO_ENABLED": "0", "GOFLAGS": "-trimpath"}
+
+
+def _run(words: list[str], folder: Path, cwd: Path) -> str:
+    """Return what it prints, which is in the log even if this program is stopped."""
+    with (folder / "log.txt").open("w") as log:
+        ended = subprocess.run(words, cwd=cwd, env=_GO, stdout=log, stderr=log, check=False)
+    if ended.returncode != 0:
+        raise ChildProcessError
+    return (folder / "log.txt").read_text(errors="replace")
+
+
+def _spent_by_children() -> float:
+    return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+
+
+def fuzz_go(name: str, seconds: float, folder: Path) -> str:
+    """Go counts the time on the wall, so on a crowded machine it needs several rounds."""
+    package, function = GO_TARGETS[name]
+    place, program = PROJECT / "verifier_go/internal" / package, str(folder / "program")
+    _run(["go", "test", "-c", f"-fuzz={function}", "-o", program], folder, place)
+    flags = f"run=^$ fuzz={function} parallel=1 fuzzminimizetime=0".split()
+    start, began, spent, inputs = _spent_by_children(), time.monotonic(), 0.0, 0
+    while spent < seconds:
+        wall = math.ceil((seconds - spent) * ((time.monotonic() - began) / spent if spent else 1))
+        words = [f"-test.{each}" for each in (*flags, f"fuzztime={wall}s", f"fuzzcachedir={folder}")]
+        printed = _run([program, *words], folder, place)
+        inputs += max(map(int, re.findall(r"execs: (\d+)", printed)), default=0)
+        spent = _spent_by_children() - start
+    return f"{spent:5.0f} s {inputs:>11,} inputs"
+
+
+def main() -> int:
+    names = [*NAMES, *(f"go-{each}" for each in GO_TARGETS)]
+    parser = ArgumentParser("scripts/fuzz", description=__doc__, epilog=f"Targets: {', '.join(names)}.")
+    parser.add_argument("targets", nargs="*", default=names, metavar="TARGET", help="all, unless named")
+    parser.add_argument("--seconds", type=float, default=5, help="for each target; 5 unless said")
+    parser.add_argument("--deep", action="store_true", help="a minute each; ten for bundle, status, archives")
+    parser.add_argument("--keep", action="store_true", help="write what Python has found to the corpus")
+    asked, failed = parser.parse_args(), 0
+    if unknown := set(asked.targets) - set(names):
+        parser.error(f"there is no target {min(unknown)}")
+    for target in asked.targets:
+        if target not in NAMES and shutil.which("go") is None:
+            sys.stdout.write(f"{target:16}NOT RUN, for want of Go\n")
+            continue
+        name, folder = target.removeprefix("go-"), PROJECT / "build/fuzz" / target
+        (folder / "inputs").mkdir(parents=True, exist_ok=True)
+        seconds = (600 if name in LONGEST else 60) if asked.deep else asked.seconds
+        try:
+            said = (fuzz if name == target else fuzz_go)(name, seconds, folder) if seconds else ""
+            said += minimise(name, folder) if asked.keep and name == target else ""
+        except ChildProcessError:
+            last = (folder / "log.txt").read_text(errors="replace").splitlines()[-40:]
+            said, failed = "\n".join(["FAILED", *(line[:200] for line in last)]), failed + 1
+        sys.stdout.write(f"{target:16}{said}\n")
+        sys.stdout.flush()
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,114 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One Python target under atheris, and the minimising of what it found."""
+
+import os
+import re
+import time
+from contextlib import redirect_stderr
+from importlib import import_module
+from io import StringIO
+from pathlib import Path
+from random import Random
+from types import ModuleType
+from typing import Final
+
+from coverage import Coverage
+
+from tests.fuzz.target import Target, load_target, name_of, read_corpus, write_corpus
+
+MAX_INPUT_SECONDS: Final = 5
+"""Of processor time, and measuring coverage takes most of it.  libFuzzer ends what never returns."""
+MEASURED: Final = ["quorumseal", "quorumseal_addons", "coordinator", "signer_agent"]
+_LIMITS: Final = ("-max_len=32768", "-len_control=0", "-mutate_depth=2", "-timeout=120")
+_VALUE: Final = re.compile(rb'"[^"\n]*"(?!:)|<[^<>\n]*>|(?<=[:,\[ ])[\w/.-]+|\[[^][\n]*]|\{[^{}\n]*}')
+_MEMBER: Final = re.compile(rb'"[\w-]+":(?:"[^"\n]*"|<[^<>\n]*>|\w+|\[[^][\n]*]|\{[^{}\n]*}),')
+_WORD: Final = re.compile(rb"[\w/-]+")
+_ODD: Final = (
+    *b'null true false 0 -1 1 65 1e999 NaN 9007199254740991 "" [] {} [[]] [{}] [null] [""] "\\ud800"'.split(),
+    *b'"\\u0000" "\\u001b[2J" "0001-01-01T00:00:00.000Z" "9999-12-31T23:59:59.999Z"'.split(),
+    b"9" * 5000,
+    b"[" * 2000 + b"]" * 2000,
+)
+
+
+def change_values(data: bytes, chance: Random) -> bytes:
+    """Change a whole value, member or word: nearly every change of single bytes ends at the syntax."""
+    pattern = chance.choice((_VALUE, _VALUE, _MEMBER, _WORD))
+    if not (found := list(pattern.finditer(data))):
+        return data
+    old, other = chance.choice(found), chance.choice(found)[0]
+    alike = chance.choice([each[0] for each in found if each[0][:2] == old[0][:2]])
+    if pattern is _MEMBER:
+        new = chance.choice((b"", other + old[0], alike))
+    else:
+        new = chance.choice((other, alike, alike, old[0] + b"," + alike, chance.choice(_ODD)))
+    return data[: old.start()] + new + data[old.end() :]
+
+
+def fuzz(name: str, seconds: float, folder: Path) -> str:
+    """libFuzzer runs once in a process, so each target gets a copy of this one, with all that was loaded."""
+    atheris = import_module("atheris")  # only scripts/fuzz installs it
+    measuring = atheris.instrument_imports(include=MEASURED, enable_loader_override=False)
+    with redirect_stderr(StringIO()), measuring:  # it names each module
+        target = load_target(name)
+    with (folder / "log.txt").open("w") as log:
+        if (child := os.fork()) == 0:
+            os.dup2(log.fileno(), 1)
+            os.dup2(log.fileno(), 2)
+            for data in (*target.seeds(), *read_corpus(name)):
+                (folder / "inputs" / name_of(data)).write_bytes(data)
+            _run_libfuzzer(atheris, target, seconds, folder)
+    if os.waitpid(child, 0)[1] != 0:
+        raise ChildProcessError
+    return (folder / "figures.txt").read_text()
+
+
+def _run_libfuzzer(atheris: ModuleType, target: Target, seconds: float, folder: Path) -> None:
+    start, inputs, accepted, told = time.process_time(), 0, 0, 0.0
+
+    def read(data: bytes) -> None:
+        nonlocal inputs, accepted, told
+        before = time.process_time() - start
+        inputs, accepted = inputs + 1, accepted + target.read(data)
+        if (spent := time.process_time() - start) - before > MAX_INPUT_SECONDS:
+            raise TimeoutError(f"one input took {spent - before:.0f} seconds")
+        if spent >= min(told + 1, seconds):
+            told = spent
+            (folder / "figures.txt").write_text(
+                f"{spent:5.0f} s {inputs:>11,} inputs {accepted:>9,} accepted"
+            )
+            if spent >= seconds:
+                os._exit(0)  # libFuzzer itself counts only the time on the wall
+
+    def mutate(data: bytes, max_size: int, seed: int) -> bytes:
+        chance = Random(seed)
+        changed = change_values(data, chance) if b"\0\0" not in data and chance.random() < 0.6 else data
+        return bytes(atheris.Mutate(data, max_size)) if changed == data else changed[:max_size]
+
+    words = ["fuzz", *_LIMITS, f"-artifact_prefix={folder}/", str(folder / "inputs")]
+    atheris.Setup(words, read, custom_mutator=mutate)
+    atheris.Fuzz()
+
+
+def minimise(name: str, folder: Path) -> str:
+    """Keep the smallest inputs that together take every branch that any takes, and that no seed takes."""
+    target = load_target(name)
+    seeds = [*target.seeds()]
+    found = {*read_corpus(name), *map(Path.read_bytes, (folder / "inputs").iterdir())} - {*seeds}
+    inputs = [*seeds, *sorted(found, key=lambda data: (len(data), data))]
+    coverage = Coverage(
+        data_file=None, config_file=False, branch=True, include=[f"*/{each}/*" for each in MEASURED]
+    )
+    with coverage.collect():
+        for number, data in enumerate(inputs):
+            coverage.switch_context(str(number))
+            target.read(data)
+    measured, taken, kept = coverage.get_data(), set[object](), list[bytes]()
+    for number, data in enumerate(inputs):
+        measured.set_query_context(str(number))
+        branches = {(file, arc) for file in measured.measured_files() for arc in measured.arcs(file) or ()}
+        if data in found and not branches <= taken:
+            kept.append(data)
+        taken |= branches
+    write_corpus(name, kept)
+    return f" {len(kept):>5} kept"

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a target is, which there are, and how its corpus is kept."""
+
+import gzip
+import hashlib
+import io
+import tarfile
+from collections.abc import Callable, Iterable
+from importlib import import_module
+from pathlib import Path
+from typing import Final
+
+from quorumseal.refusal import Refusal
+from quorumseal.value import Value
+
+CORPUS: Final = Path(__file__).parent / "corpus"
+SEEDS: Final = Path(__file__).parent / "seeds"
+"""What cannot be made again with the same bytes, since it is signed with randomness."""
+MODULES: Final = {
+    "verifier": "bundle status",
+    "archives": "archives",
+    "documents": "trust checkpoints signatures keys texts",
+    "log": "log statements passkeys policy copies",
+    "wire": "invitations call-tokens parcels messages",
+    "servers": "http images timestamps job-tokens forges",
+    "shares": "shares",
+    "builds": "evidence provenance uploads",
+}
+"""Each in ``targets``, with its targets.  They are loaded late, so that atheris can change their code."""
+NAMES: Final = {name: module for module, names in MODULES.items() for name in names.split()}
+GO_TARGETS: Final = {
+    **{
+        name: ("rules", f"Fuzz{name.title()}")
+        for name in ("bundle", "status", "trust", "checkpoints", "signatures", "texts")
+    },
+    "json": ("strictjson", "FuzzWhatIsAcceptedMeansTheSameToGo"),
+}
+"""The package and the function of each."""
+
+
+class Target(Value, kw_only=False):
+    """A reader with its oracle."""
+
+    read: Callable[[bytes], bool]
+    """Whether the bytes were accepted; False after the documented refusal.  Any exception is a defect."""
+    seeds: Callable[[], Iterable[bytes]]
+
+
+class FalseAcceptanceError(AssertionError):
+    """A reader took bytes for something that nobody honest has said."""
+
+
+def check_honest(is_honest: object, said: object) -> None:
+    if not is_honest:
+        raise FalseAcceptanceError(said)
+
+
+def refusing(read: Callable[[bytes], None], *errors: type[Exception]) -> Callable[[bytes], bool]:
+    """Return whether a reader accepts; it refuses with a ``Refusal``, unless other errors are documented."""
+
+    refusals = errors or (Refusal,)
+
+    def accepts(data: bytes) -> bool:
+        try:
+            read(data)
+        except refusals:
+            return False
+        return True
+
+    return accepts
+
+
+def load_target(name: str) -> Target:
+    target: Target = import_module(f"tests.fuzz.targets.{NAMES[name]}").TARGETS[name]
+    return target
+
+
+def read_corpus(name: str) -> list[bytes]:
+    if not (path := CORPUS / f"{name}.tar.gz").exists():
+        return []
+    with tarfile.open(path) as archive:
+        return [file.read() for each in archive if (file := archive.extractfile(each))]
+
+
+def write_corpus(name: str, inputs: Iterable[bytes]) -> None:
+    """The inputs are much alike, so together they take a twentieth of the room."""
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w", format=tarfile.USTAR_FORMAT) as archive:
+        for data in sorted(set(inputs)):
+            info = tarfile.TarInfo(name_of(data))
+            info.size = len(data)
+            archive.addfile(info, io.BytesIO(data))
+    (CORPUS / f"{name}.tar.gz").write_bytes(gzip.compress(packed.getvalue(), mtime=0))
+
+
+def name_of(data: bytes) -> str:
+    return hashlib.sha256(data).hexdigest()[:16]

@@ -1,0 +1,169 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Artifacts: tar, zip, .deb and saved images, the four packings, and what installers' files are found to say.
+
+The first byte chooses a wrapping, which is put on after the change: checksums would shield the readers.
+The reader calls any exception "damaged", so the oracle is another: Python's own tarfile and zipfile must find
+no file that an inventory without a warning lacks.
+"""
+
+import bz2
+import gzip
+import hashlib
+import io
+import lzma
+import os
+import re
+import tarfile
+import warnings
+import zipfile
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import partial
+from tempfile import TemporaryFile
+from typing import Final
+
+from quorumseal_addons.inspect.contents.changes import find_changes
+from quorumseal_addons.inspect.contents.inventory import Format, Inventory
+from quorumseal_addons.inspect.contents.written_inventory import read_inventory_bytes, write_inventory
+from quorumseal_addons.inspect.formats.artifact import read_artifact
+from quorumseal_addons.inspect.formats.unpacking import load_zstd
+from tests.fuzz.target import Target, check_honest
+from tests.inspect.archives import deb, entry, image, tar, with_checksum, zipped
+
+_SECONDS: Final = 2
+_NEXT: Final = b"\n----\n"
+_CONTROL: Final = tar(entry("./control", "Package: widget\nDepends: libc6\n"))
+
+
+def _summed(data: bytes) -> bytes:
+    blocks = (data[at : at + 512] for at in range(0, len(data), 512))
+    return b"".join(with_checksum(each) if each[257:262] == b"ustar" else each for each in blocks)
+
+
+def _files(data: bytes) -> dict[str, bytes]:
+    """A name, a line's end, and the content; so that the fuzzer may change a content's length."""
+    parts = (each.partition(b"\n") for each in data.split(_NEXT))
+    return {name[:200].replace(b"\0", b"").decode(errors="replace") or "a": text for name, _, text in parts}
+
+
+def _tar_of(data: bytes, below: str = "") -> bytes:
+    return tar(*(entry(below + name, text) for name, text in _files(data).items()))
+
+
+_WRAPPINGS: Final[tuple[tuple[str, Callable[[bytes], bytes]], ...]] = (
+    ("widget-1.0.bin", bytes),
+    ("widget-1.0.whl", bytes),
+    ("widget-1.0.tar", _summed),
+    ("widget-1.0.tgz", lambda data: gzip.compress(_summed(data), 1, mtime=0)),
+    ("widget.deb", lambda data: deb(("control.tar", _CONTROL), ("data.tar", _summed(data)))),
+    ("widget.tar", lambda data: image(_CONTROL, _summed(data), saved_by_docker=True)),
+    ("widget-1.0.tar", _tar_of),
+    ("widget-1.0.whl", lambda data: zipped(_files(data))),
+    ("widget.deb", lambda data: deb(("control.tar", _tar_of(data)), ("data.tar", _tar_of(data)))),
+)
+_PACKAGES: Final = (
+    {
+        "package/package.json": '{"name":"widget","bin":{"w":"a.js"},"scripts":{"postinstall":"node a.js"},'
+        '"dependencies":{"left":"^1.0","pad":"git+https://acme.example/pad"},"bundleDependencies":["left"]}',
+        "package/a.js": "require('child_process').exec('curl https://acme.example/a')",
+        "package/binding.gyp": "{}",
+        "package/npm-shrinkwrap.json": '{"packages":{"node_modules/a":{"resolved":"a","version":"1"}}}',
+    },
+    {
+        "widget-1.0.dist-info/METADATA": 'Name: widget\nRequires-Dist: left>=1; extra == "a"\n',
+        "widget-1.0.dist-info/entry_points.txt": "[console_scripts]\nw = widget:main\n",
+        "widget-1.0.data/scripts/w": "#!python",
+        "a.pth": "import os",
+    },
+    {
+        "widget-1.0/pyproject.toml": '[build-system]\nrequires=["a"]\nbuild-backend="a"\nbackend-path=["."]\n'
+        '[project]\ndependencies=["left"]\n',
+        "widget-1.0/setup.py": "import subprocess",
+        "widget-1.0/setup.cfg": "[options]\ninstall_requires = left\n",
+        "widget-1.0/PKG-INFO": "Requires-Dist: left\n",
+    },
+    {
+        "META-INF/MANIFEST.MF": "Main-Class: a.B\nPremain-Class: a.C\nClass-Path: a.jar\n",
+        "META-INF/services/javax.annotation.processing.Processor": "a.D",
+        "META-INF/maven/a/b/pom.xml": "<project><dependencies><dependency><groupId>a</groupId>"
+        "<artifactId>b</artifactId></dependency></dependencies></project>",
+    },
+    {
+        "control": "Package: widget\nDepends: a (>= 1) | b\nReplaces: c\n",
+        "postinst": "#!/bin/sh\nid",
+        "etc/cron.d/a": "* * * * * root id",
+        "lib/systemd/system/a.service": "[Service]\nExecStart=/bin/a\n",
+    },
+)
+
+
+def _seen_by_python(data: bytes, format_: Format) -> Iterator[bytes]:
+    """Yield the contents that pip would write, up to where it would fail."""
+    with suppress(Exception), warnings.catch_warnings(action="ignore"):
+        if format_ is Format.ZIP:
+            with zipfile.ZipFile(io.BytesIO(data)) as archive:
+                named = (each for each in archive.infolist() if re.search(r"[^./]", each.filename))
+                yield from (archive.read(each) for each in named if not each.is_dir())
+        elif format_ is Format.ARCHIVE:
+            with tarfile.open(fileobj=io.BytesIO(data)) as members:
+                files = (each for each in members if each.isreg() and re.search(r"[^./]", each.name))
+                yield from (file.read() for each in files if (file := members.extractfile(each)))
+
+
+def check_nothing_is_hidden(data: bytes, found: Inventory) -> None:
+    digests = {file.digest for file in found.files.values()}
+    for content in _seen_by_python(data, found.format):
+        check_honest(hashlib.sha256(content).hexdigest() in digests, content[:100])
+
+
+def read(data: bytes) -> bool:
+    name, wrap = _WRAPPINGS[sum(data[:1]) % len(_WRAPPINGS)]
+    wrapped = wrap(data[1:])
+    with TemporaryFile() as file:
+        os.write(file.fileno(), wrapped)
+        found = read_artifact(file.fileno(), name, _SECONDS, with_git_digests=False)
+    assert read_inventory_bytes(write_inventory(found)) == found
+    find_changes(None, found)
+    if found.incomplete or found.outside or found.duplicates:
+        return False
+    check_nothing_is_hidden(wrapped, found)
+    return True
+
+
+def _plain_zip(*, is_wide: bool) -> bytes:
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w") as archive:
+        for name in ("widget/a.py", "widget/b.py"):
+            with archive.open(zipfile.ZipInfo(name), "w", force_zip64=is_wide) as file:
+                file.write(name.encode())
+    return packed.getvalue()
+
+
+def seeds() -> Iterator[bytes]:
+    first = entry("package/a.js", "1")
+    tars = [
+        first + entry("package/b", kind=tarfile.SYMTYPE, link="a.js") + entry("package/c/", kind=b"5"),
+        first + entry("package/b", kind=tarfile.LNKTYPE, link="package/a.js", mode=0o4755),
+        first + entry("package/" + "long" * 30, "2"),
+        first + entry("package/b", "2", pax={"path": "package/é", "size": "1", "mtime": "1.5"}),
+        entry("all", b"13 comment=a\n", kind=b"g") + entry("etc/.wh.a") + entry("etc/.wh..wh..opq"),
+    ]
+    yield from (bytes([wrapping]) + each for each in tars for wrapping in (2, 3, 4, 5))
+    packings: list[Callable[[bytes], bytes]] = [partial(gzip.compress, mtime=0), bz2.compress, lzma.compress]
+    packings += [zstd.compress] if (zstd := load_zstd()) else []
+    yield from (b"\0" + pack(tar(first)) for pack in packings)
+    yield b"\0" + deb(("control.tar.xz", lzma.compress(_CONTROL)), ("data.tar", first))
+    yield b"\0#!/bin/sh\n" + _plain_zip(is_wide=False)
+    yield from (b"\1" + each for each in (_plain_zip(is_wide=False), _plain_zip(is_wide=True)))
+    yield b"\1" + zipped({"a.py": "import os", "b/": ""})
+    for saved_by_docker in (False, True):
+        saved = image(first, saved_by_docker=saved_by_docker, Entrypoint=["a"], Env=["A=b"], User="a")
+        with tarfile.open(fileobj=io.BytesIO(saved)) as members:
+            files = [(each.name, file.read()) for each in members if (file := members.extractfile(each))]
+        yield b"\6" + _NEXT.join(b"%b\n%b" % (name.encode(), text) for name, text in files)
+    for package in _PACKAGES:
+        written = _NEXT.join(f"{name}\n{text}".encode() for name, text in package.items())
+        yield from (bytes([wrapping]) + written for wrapping in (6, 7, 8))
+
+
+TARGETS: Final = {"archives": Target(read, seeds)}

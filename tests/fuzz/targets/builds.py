@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a build hands in beside its artifacts.  Nobody has signed it, but for provenance."""
+
+import io
+import json
+import zipfile
+from base64 import b64decode, b64encode
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from quorumseal.artifacts.manifests import is_manifest
+from quorumseal.record.findings import write_findings
+from quorumseal_addons.forges.clients.unpacker import unpack
+from quorumseal_addons.forges.held_job import RejectedError
+from quorumseal_addons.inspect.evidence.claims import find_claims
+from quorumseal_addons.inspect.evidence.document import UnreadableEvidenceError
+from quorumseal_addons.inspect.evidence.files import read_file
+from quorumseal_addons.inspect.evidence.provenance import ProvenanceError, verify_provenance
+from quorumseal_addons.inspect.evidence.report import EvidenceFile
+from tests.fuzz.target import Target, check_honest, refusing
+from tests.inspect import test_reports as reports
+from tests.inspect.archives import zipped
+from tests.inspect.samples import sample
+
+_ATTESTATION: Final = Path(__file__).parents[2] / "inspect/attestations/github.json"
+
+
+def read_evidence(data: bytes) -> None:
+    """Without the net that calls any exception "damaged".  A first ``!`` puts the rest into an envelope."""
+    if data.startswith(b"!"):
+        data = b'{"payloadType":"application/vnd.in-toto+json","payload":"%b"}' % b64encode(data[1:])
+    is_manifest(data)
+    files = [EvidenceFile(name="report", report=read_file(data))]
+    asked = sample(checks=frozenset({"tests", "vulnerabilities"}))
+    write_findings([*find_claims(asked, files, files, {"a.tgz": frozenset({f"sha256:{reports.OURS}"})})])
+
+
+def evidence() -> Iterator[bytes]:
+    yield (
+        b'<?xml version="1.0" encoding="utf-8"?><testsuites><testsuite failures="1" tests="3" '
+        b'timestamp="2027-01-04T08:00:00"><testcase name="a" classname="b" status="run"/><testcase name="b">'
+        b'<failure message="c"/></testcase><testcase name="c"><skipped/></testcase></testsuite></testsuites>'
+    )
+    rule = {"id": "CVE-1", "properties": {"security-severity": "9.8"}}
+    result = {"ruleId": "CVE-1", "level": "error", "message": {"text": "a"}}
+    excuse = {"vulnerability": {"name": "CVE-1"}, "status": "not_affected", "products": [{"@id": "a"}]}
+    listed = {"type": "library", "name": "qs", "version": "1", "components": [{"type": "library"}]}
+    documents = [
+        reports.JOB,
+        reports.GRYPE | {"matches": [reports.match("CVE-1", "Critical")], "ignoredMatches": []},
+        reports.TRIVY | {"Results": [{"Vulnerabilities": [reports.trivy_finding("CVE-1", "HIGH")]}]},
+        {
+            "version": "2.1.0",
+            "runs": [{"tool": {"driver": {"name": "a", "rules": [rule]}}, "results": [result]}],
+        },
+        {"@context": "https://openvex.dev/ns/v0.2.0", "author": "rita", "statements": [excuse]},
+        {"bomFormat": "CycloneDX", "components": [listed], "vulnerabilities": [{"id": "a", "ratings": [{}]}]},
+        {"spdxVersion": "SPDX-2.3", "packages": [{"name": "qs", "versionInfo": "1"}]},
+        {"lockfileVersion": 3, "packages": {"node_modules/qs": {"version": "1", "hasInstallScript": True}}},
+        {"schemaVersion": 2, "layers": [{"digest": "a"}]},
+    ]
+    yield from (json.dumps(each, separators=(",", ":")).encode() for each in documents)
+    for kind, predicate in {
+        "https://slsa.dev/provenance/v1": reports.PROVENANCE,
+        "https://slsa.dev/provenance/v0.2": reports.OLD_PROVENANCE,
+        "https://slsa.dev/verification_summary/v1": {"verificationResult": "PASSED", "verifier": {"id": "a"}},
+        "https://cosign.sigstore.dev/attestation/vuln/v1": {"scanner": {"result": reports.GRYPE}},
+        reports.TEST_RESULT: {"result": "PASSED", "passedTests": ["a"], "failedTests": []},
+    }.items():
+        statement = reports.statement(kind, predicate, reports.OURS)
+        yield b"!" + json.dumps(statement, separators=(",", ":")).encode()
+
+
+@cache
+def _attested() -> tuple[list[str], str]:
+    """Return the digests and the source that the true attestation is about."""
+    said = json.loads(b64decode(json.loads(_ATTESTATION.read_bytes())["dsseEnvelope"]["payload"]))
+    workflow = said["predicate"]["buildDefinition"]["externalParameters"]["workflow"]
+    digests = [f"sha256:{each['digest']['sha256']}" for each in said["subject"]]
+    return digests, f"{workflow['repository'].removeprefix('https://')}@{workflow['ref']}"
+
+
+@cache
+def _true_builds() -> frozenset[object]:
+    return frozenset(verify_provenance(_ATTESTATION.read_bytes(), *_attested()))
+
+
+def read_provenance(data: bytes) -> None:
+    builds = verify_provenance(data, *_attested())
+    check_honest(_true_builds().issuperset(builds), builds)
+
+
+def unpack_upload(data: bytes) -> None:
+    """The gate unpacks a forge's zip: exactly the plain files that it names, and none outside."""
+    with TemporaryDirectory() as place:
+        archive, folder, names = Path(place, "a.zip"), Path(place, "a/b/c"), None
+        archive.write_bytes(data)
+        with suppress(RejectedError):
+            names = unpack(archive, folder)
+        written = {each for each in Path(place).rglob("*") if not each.is_dir()} - {archive}
+        check_honest(all(each.is_relative_to(folder) and not each.is_symlink() for each in written), written)
+        if names is None:
+            raise RejectedError("It is no upload.")
+        check_honest(written == {folder / name for name in names}, written)
+
+
+def uploads() -> Iterator[bytes]:
+    yield zipped({"dist/widget.tgz": "a" * 50, "evidence/": ""})
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w") as archive:  # empty files keep their checksums
+        for name in ("a", "b/c/d/e"):
+            archive.writestr(zipfile.ZipInfo(name), "")
+    yield packed.getvalue()
+
+
+TARGETS: Final = {
+    "evidence": Target(refusing(read_evidence, UnreadableEvidenceError), evidence),
+    "provenance": Target(refusing(read_provenance, ProvenanceError), lambda: [_ATTESTATION.read_bytes()]),
+    "uploads": Target(refusing(unpack_upload, RejectedError), uploads),
+}

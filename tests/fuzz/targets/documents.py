@@ -1,0 +1,122 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The small readers below the kernel.  The Go verifier reads the same inputs, but for ``keys``."""
+
+import json
+import re
+from base64 import b64decode
+from contextlib import suppress
+from datetime import UTC, datetime
+from functools import cache
+from typing import Final
+
+from quorumseal.kernel.documents import write_file
+from quorumseal.kernel.signers import Key, load_key
+from quorumseal.kernel.trust import read_trust
+from quorumseal.proofs.log.cosignature import Cosigner, read_cosignatures
+from quorumseal.proofs.log.note import open_checkpoint, sign_note
+from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.proofs.strict_json.document import canonical_json, read_json
+from quorumseal.refusal import Refusal, quoted
+from quorumseal.terminal.foreign_text import as_name, as_word, lookalike_warning, visible
+from quorumseal.value import replace
+from quorumseal.wire.messages import read_object
+from tests.fuzz.target import SEEDS, Target, check_honest, refusing
+from tests.fuzz.thief import Theft, Thief
+from tests.stage import acme
+from tests.stage.keys import secret
+
+_ORIGIN: Final = "log.acme.example/1"
+_SECONDS: Final = 1799053260
+_NOTE: Final[bytes] = json.loads(Thief(Theft.EVERYTHING).seal(b"entry\n<c0 %d alice bob>" % _SECONDS)[1])[0][
+    "checkpoint"
+].encode()
+_CONTROL: Final = re.compile("[\0-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
+
+
+def read_trust_file(data: bytes) -> None:
+    """And strict JSON, which must mean what Python's own reader takes it for."""
+    value = read_json(data)
+    check_honest(value == json.loads(data) == read_json(canonical_json(value)), value)
+    trust = read_trust(data)
+    check_honest(trust.to_json().items() <= json.loads(data).items(), trust)
+
+
+def trust_files() -> list[bytes]:
+    trust = acme.FIRST.trust()
+    whole = replace(trust, oldest_policy=trust.root, status_url="https://acme.example/status.json")
+    return [write_file(trust), json.dumps(json.loads(write_file(whole)), indent=1).encode()]
+
+
+def read_checkpoint(data: bytes) -> None:
+    """If the first byte is odd, the log's key signs the text, whatever it is."""
+    note, is_stolen = data[1:], sum(data[:1]) % 2
+    if is_stolen:
+        text, _, lines = note.partition(b"\n\n")
+        note = sign_note(text.decode(errors="replace") + "\n", secret("log"), _ORIGIN) + lines
+    checkpoint = open_checkpoint(note, _ORIGIN, [secret("log").public])
+    cosigned = read_cosignatures(note, [Cosigner("acme.example/alice", secret("alice/witness").public)])
+    check_honest(_NOTE.startswith(checkpoint.text.encode()) or (is_stolen and not cosigned), note)
+    check_honest({each.at for each in cosigned} <= {datetime.fromtimestamp(_SECONDS, UTC)}, note)
+
+
+def checkpoints() -> list[bytes]:
+    return [b"0" + _NOTE, b"1" + re.sub(rb".* log\..*\n", b"", _NOTE)]
+
+
+@cache
+def signatures() -> list[bytes]:
+    """A key of each scheme as a policy lists it, a line's end, and its signature of ``message``."""
+    lines = (SEEDS / "signatures.txt").read_bytes().splitlines()
+    return [listed + b"\n" + b64decode(signature) for listed, signature in map(bytes.split, lines)]
+
+
+def _listed(data: bytes) -> Key:
+    return read_object(data.partition(b"\n")[0], Key)
+
+
+@cache
+def _honest_keys() -> list[Key]:
+    return [*map(_listed, signatures())]
+
+
+def read_signature(data: bytes) -> None:
+    listed = _listed(data)
+    if (key := load_key(listed)) is None:
+        raise Refusal("key.malformed")
+    key.verify(data.partition(b"\n")[2], b"message")
+    check_honest(listed in _honest_keys(), listed)
+
+
+def read_public_key(data: bytes) -> None:
+    """In PEM, or as an ssh-agent sends it.  Each key has one spelling."""
+    if data.startswith(b"-"):
+        check_honest(PublicKey.from_pem(data).to_pem().decode().split() == data.decode().split(), data)
+    else:
+        check_honest(PublicKey.from_ssh(data).ssh_blob == data, data)
+
+
+def public_keys() -> list[bytes]:
+    keys = [secret(f"alice{each}").public for each in ("", "/p256", "/stick", "/p256-stick")]
+    return [*(each.ssh_blob for each in keys), *(each.to_pem() for each in keys[:2])]
+
+
+def show_text(data: bytes) -> None:
+    data = data[:1000]  # each character is looked at, which is slow under atheris
+    texts = [data.decode(errors="surrogateescape")]
+    with suppress(UnicodeError):
+        texts.append(data.decode("utf-16-be"))  # most bytes are letters of far scripts then
+    for text in texts:
+        for show in (visible, as_word, as_name, quoted):
+            check_honest(not _CONTROL.search(show(text)), show(text))
+        lookalike_warning(text)
+
+
+TARGETS: Final = {
+    "trust": Target(refusing(read_trust_file), trust_files),
+    "checkpoints": Target(refusing(read_checkpoint), checkpoints),
+    "signatures": Target(refusing(read_signature), signatures),
+    "keys": Target(refusing(read_public_key), public_keys),
+    "texts": Target(
+        refusing(show_text), lambda: ["w\u0456dget e\u0301\x1b[2J\u202e\u05d0 \u2713\n".encode()]
+    ),
+}

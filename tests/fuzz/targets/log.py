@@ -1,0 +1,229 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What coordinators, agents and auditors read: a log, statements that ask to enter it, and policies."""
+
+import re
+from collections.abc import Iterator
+from contextlib import nullcontext
+from copy import copy
+from functools import cache
+from types import SimpleNamespace
+from typing import Any, Final
+
+from quorumseal.governance.commented_file import write_plan
+from quorumseal.governance.description import describe
+from quorumseal.governance.differences import compare_policies
+from quorumseal.governance.founding import draft_founding, read_founders
+from quorumseal.governance.plan import plan_of
+from quorumseal.governance.policy_file import read_plan
+from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.entries import EntryType, read_entry
+from quorumseal.kernel.files import File
+from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.verifier import Question, VerifiedRelease, verify
+from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
+from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.record.attached import Attached
+from quorumseal.record.requests import record_requests
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules.cases import load_case
+from quorumseal.rules.history import MemoryStore
+from quorumseal.rules.notes import Block, Extension, Reminder
+from quorumseal.rules.policies import read_policy
+from quorumseal.rules.state import LogState, advance, begin, read_snapshot, write_snapshot
+from quorumseal.rules.step import Step, next_change
+from quorumseal.value import replace
+from quorumseal.wire.messages import read_object
+from quorumseal_addons.pages.phone.answers import take_decision, take_enrolment
+from quorumseal_addons.release_key.copies.statement import open_statement, write_statement
+from tests.fuzz.target import Target, check_honest, refusing
+from tests.fuzz.thief import Theft, Thief
+from tests.governance.acme import FILE, enrolment, first_proposal
+from tests.stage.documents import ARTIFACT, DAY, START, approval, names, rejection, subject
+from tests.stage.issuer import Issuer
+from tests.stage.keys import key, owner, secret
+from tests.stage.office import ROLES, Office
+
+_MEMBERS: Final = ("alice", "bob", "carol", "rita", "ci", "bob/phone")
+_OFFICE: Final = Office(release_keys=(ReleaseKey(key=key("release-key"), products=names("widget")),))
+_RELEASED: Final = _OFFICE.release()
+_BUNDLE: Final = _OFFICE.bundle(_RELEASED)
+_OPEN: Final[Request] = _OFFICE.ask(version="2.0")
+
+
+def _check_still_readable(state: LogState, store: MemoryStore) -> None:
+    """What a log has taken must stop nobody who reads it afterwards."""
+    opening = (each.entry for each in store.entries if each.entry.type is EntryType.STATEMENT)
+    try:
+        next_change(state)
+        read_snapshot(write_snapshot(state), store)
+        for name in (each.ceremony for each in opening if each.ceremony and not each.previous):
+            list(record_requests([load_case(store, name)], {}, state, store, Attached({}), at=_OFFICE.now))
+    except Refusal as refusal:
+        raise AssertionError("the log can no longer be read") from refusal
+
+
+@cache
+def _draft_log() -> tuple[bytes, frozenset[tuple[bytes, bytes]]]:
+    """Return the office's log as a draft, and what its people have signed."""
+    lines, marks = list[bytes](), dict[bytes, bytes]()
+    labels = {key(each).id: each.encode() for each in _MEMBERS}
+
+    def add(text: bytes) -> int:
+        digest = digest_of(text).encode()
+        for old in sorted(marks, key=len, reverse=True):
+            text = text.replace(old, marks[old])
+        marks[digest] = b"<d%d>" % len(lines)
+        lines.append(text)
+        return len(lines) - 1
+
+    for logged in _OFFICE.store.entries:
+        for written in reversed(re.findall(rb'\{"payload":.*?\]\}', logged.entry.data)):  # the root first
+            envelope = read_object(written, Envelope)
+            by = b" ".join(labels[each.keyid] for each in envelope.signatures)
+            marks[written] = b"<e%d %b>" % (add(envelope.payload), by)
+        lines.append(b"!<t%d>" % add(logged.entry.data))
+    owners = Thief(Theft.EVERYTHING)
+    owners.seal(draft := b"\n".join(lines))
+    return draft, frozenset(owners.signed)
+
+
+def read_log(data: bytes) -> None:
+    """A draft, as in ``thief``; its lines that begin with ``!`` are the entries."""
+    theft, store, at = Theft(2 + sum(data[:1]) % 2), MemoryStore(), START + 30 * DAY
+    lines = Thief(theft, _draft_log()[1]).seal(data[1:])
+    entries = [read_entry(line[1:]) for line in lines if line.startswith(b"!")]
+    require(bool(entries), "log.empty")
+    state = begin(entries[0], store, pinned=None, at=at)
+    for entry in entries[1:]:
+        state = advance(state, entry, store, at=at)
+    _check_still_readable(state, store)
+    if theft is not Theft.EVERYTHING and state.root == _OFFICE.state.root:
+        committed = {each.ceremony for each in entries if each.type is EntryType.COMMIT}
+        check_honest(state.policy == _OFFICE.state.policy and committed <= {_RELEASED.digest}, committed)
+
+
+def _submit(envelope: Envelope, by: str) -> None:
+    """One signer speaks only for themselves, and approves nothing alone."""
+    store = copy(_OFFICE.store)
+    store.entries, store._labelled = [*store.entries], copy(store._labelled)
+    store._labelled.update({label: [*found] for label, found in store._labelled.items()})
+    step = Step(_OFFICE.state, store, at=_OFFICE.now)
+    statement = step.submit(envelope)
+    assert step.state is not None
+    if len(store.entries) > len(_OFFICE.store.entries):
+        check_honest(statement.signer == owner(by), statement)
+        check_honest(step.state.ledger.head == _OFFICE.state.ledger.head, statement)
+        _check_still_readable(step.state, store)
+
+
+def read_statement(data: bytes) -> None:
+    """The first byte chooses a member, who signs the rest."""
+    by = _MEMBERS[sum(data[:1]) % len(_MEMBERS)]
+    _submit(sign_payload(data[1:], secret(by)), by)
+
+
+def statements() -> Iterator[bytes]:
+    at, policy = _OFFICE.now, _OFFICE.state.policy.digest
+    said: dict[str, Any] = {"signer": "rita", "signed_at": at}
+    for document in (
+        _OFFICE.draft(version="3.0"),
+        Extension(**said, request=_OPEN.digest, deadline=at + 4 * DAY),
+        Reminder(**said, request=_OPEN.digest),
+        Block(**said, policy=policy, owner="rita", keys=frozenset({key("rita").id})),
+    ):
+        yield b"\3" + write_payload(document)
+    yield b"\0" + approval("alice", _OPEN, at, ROLES).payload
+    yield b"\2" + rejection("carol", _OPEN, at, ROLES).payload
+
+
+_BY_PHONE: Final = approval("bob/phone", _OPEN, _OFFICE.now, ROLES)
+_ENROLS: Final = write_payload(replace(enrolment("bob/phone"), agent_key=None))
+
+
+def _signed_by(payload: bytes, labels: str) -> bytes:
+    envelope = join_envelopes(sign_payload(payload, secret(each)) for each in labels.split())
+    return canonical_json({"envelope": envelope.to_json(), "attachments": []})
+
+
+def read_passkeys_answer(data: bytes) -> None:
+    """The first byte chooses a decision or an enrolment; and the page's body, or what the passkey signs."""
+    is_signed, enrols = divmod(sum(data[:1]) % 4, 2)
+    body = (
+        _signed_by(data[1:], "bob/phone bob/phone/invitation" if enrols else "bob/phone")
+        if is_signed
+        else data[1:]
+    )
+
+    def take(envelope: Envelope, *_: object) -> None:
+        check_honest(is_signed or envelope.payload == (_ENROLS if enrols else _BY_PHONE.payload), envelope)
+        if not enrols:
+            _submit(envelope, "bob")
+
+    log = nullcontext((_OFFICE.state, _OFFICE.store))
+    host: Any = SimpleNamespace(log=lambda: log, submit=take, enrol=take, check_invitation=str)
+    if enrols:
+        take_enrolment(host, body)
+    else:
+        take_decision(host, key("bob/phone").application or "", body)
+
+
+def passkeys_answers() -> Iterator[bytes]:
+    yield b"\0" + _signed_by(_BY_PHONE.payload, "bob/phone")
+    yield b"\1" + _signed_by(_ENROLS, "bob/phone bob/phone/invitation")
+    yield from (b"\2" + _BY_PHONE.payload, b"\3" + _ENROLS)
+
+
+def read_policy_text(data: bytes) -> None:
+    """A ``policy.toml`` up to its first proposal, or a proposed policy; each up to its words on a screen."""
+    root, policy = _OFFICE.state.root, _OFFICE.state.policy
+    if data.startswith(b"{"):
+        proposed = read_policy(data)
+    else:
+        text = data.decode(errors="replace")
+        joined = [enrolment(each) for each in read_founders(text)[1]]
+        first = draft_founding(text, joined, origin="log.acme.example/1", log_key=key("log"), at=START)
+        root, proposed = first.root or root, first.policy
+        plan = plan_of(root, proposed)
+        check_honest(read_plan(write_plan(plan)) == plan, plan)
+    describe(root, proposed)
+    compare_policies(_OFFICE.state.root, policy, root, proposed)
+
+
+def policies() -> Iterator[bytes]:
+    with_jobs = FILE + Issuer().policy_lines(machine="ci")
+    first = first_proposal(with_jobs)
+    assert first.root is not None
+    written = re.sub(r"(?m)^ *#.*\n|^\n", "", write_plan(plan_of(first.root, first.policy)))
+    return iter([FILE.encode(), written.encode(), first.policy_payload, write_payload(_OFFICE.state.policy)])
+
+
+@cache
+def _release() -> VerifiedRelease:
+    question = Question(files=(File(path=ARTIFACT, sha256=subject().digest.sha256),))
+    return verify(_BUNDLE, _OFFICE.trust, question, status=None, at=_OFFICE.now)
+
+
+_SHIPPED: Final = (subject(content=b"signed"),)
+_COPIES: Final = write_statement(_RELEASED, _SHIPPED, secret("release-key"))
+
+
+def read_copies(data: bytes) -> None:
+    """If the first byte is odd, the release key signs the rest; even so it cannot drop an approved file."""
+    is_stolen, file = sum(data[:1]) % 2, data[1:]
+    if is_stolen:
+        file = canonical_json(sign_payload(file, secret("release-key")).to_json())
+    _, shipped = open_statement(file, _release())
+    check_honest(ARTIFACT in {each.name for each in shipped} and (is_stolen or shipped == _SHIPPED), shipped)
+
+
+TARGETS: Final = {
+    "log": Target(refusing(read_log), lambda: [each + _draft_log()[0] for each in (b"0", b"1")]),
+    "statements": Target(refusing(read_statement), statements),
+    "passkeys": Target(refusing(read_passkeys_answer), passkeys_answers),
+    "policy": Target(refusing(read_policy_text), policies),
+    "copies": Target(
+        refusing(read_copies), lambda: [b"0" + _COPIES, b"1" + read_object(_COPIES, Envelope).payload]
+    ),
+}

@@ -1,0 +1,252 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What other people's servers answer: by HTTP, registries, timestamp authorities, and forges' issuers."""
+
+import json
+import re
+import socket
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import cache
+from pathlib import Path
+from typing import Any, Final
+from unittest.mock import patch
+
+from cryptography import x509
+from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
+from cryptography.hazmat.primitives.hashes import SHA256
+
+from quorumseal.cli.http_client import HttpAnswer, HttpClient, NoAnswerError, fetch
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.refusal import Refusal, require
+from quorumseal_addons.forges.clients.github import GitHub
+from quorumseal_addons.forges.clients.gitlab import GitLab
+from quorumseal_addons.forges.held_job import Forge, GuardedJob, HeldError
+from quorumseal_addons.forges.job_token import fetch_keys, open_token
+from quorumseal_addons.images import description
+from quorumseal_addons.images.reference import read_reference
+from quorumseal_addons.images.registry import INDEX, MANIFEST, Repository
+from quorumseal_addons.timestamps.tokens import open_answer
+from tests.fuzz.target import SEEDS, Target, check_honest, refusing
+from tests.stage.documents import START
+from tests.stage.issuer import Issuer, encode, rsa_key
+
+_NEXT: Final = b"\n----\n"
+_MAX_BYTES: Final = 100
+_OK: Final = b"HTTP/1.1 200 OK\r\n"
+
+
+@contextmanager
+def _answering(data: bytes) -> Iterator[None]:
+    """The machine's edge: each connection, to wherever, gets the next answer, and has no TLS."""
+    answers = iter(data.split(_NEXT))
+
+    @contextmanager
+    def open_socket(*_: object) -> Iterator[socket.socket]:
+        ours, theirs = socket.socketpair()
+        with ours, theirs:
+            ours.settimeout(1)
+            theirs.sendall(next(answers, b""))
+            theirs.shutdown(socket.SHUT_WR)
+            yield ours
+
+    with (
+        patch.object(HttpClient, "open_socket", open_socket),
+        patch("quorumseal.cli.http_client._find_proxy", lambda _: None),
+        patch("quorumseal.cli.http_client.tls_context", lambda _: _NoTls),
+    ):
+        yield
+
+
+class _NoTls:
+    @staticmethod
+    def wrap_socket(connected: socket.socket, **_: object) -> socket.socket:
+        return connected
+
+
+def _download() -> None:
+    body = fetch("https://acme.example/a", max_bytes=_MAX_BYTES, seconds=60)
+    check_honest(len(body) <= _MAX_BYTES, body)
+
+
+def _repository() -> Repository:
+    return Repository(read_reference("registry.acme.example/widget"), login=lambda _: None, seconds=60)
+
+
+def _fetch_blob() -> None:
+    check_honest(_repository().fetch_blob(digest_of(b"blob")) == b"blob", "another blob")
+
+
+_CALLS: Final[tuple[Callable[[], object], ...]] = (
+    _download,
+    _fetch_blob,
+    lambda: _repository().referrers(digest_of(b""), "a"),
+    lambda: _repository().push_blob(b"blob"),
+    lambda: fetch_keys("https://issuer.example"),
+)
+
+
+def read_answers(data: bytes) -> None:
+    """The first byte chooses who calls."""
+    with _answering(data[1:]):
+        _CALLS[sum(data[:1]) % len(_CALLS)]()
+
+
+def answers() -> Iterator[bytes]:
+    moved = b"HTTP/1.1 302 Found\r\nLocation: https://[::2]:1/b?c\r\n\r\n"
+    login = b'HTTP/1.1 401 No\r\nWWW-Authenticate: Bearer realm="https://a.example/t",service="a"\r\n\r\n'
+    index, empty = b"Content-Type: %b\r\n" % INDEX.encode(), b'\r\n{"manifests":[{}]}'
+    key = b'{"kty":"RSA","kid":"a","e":"AQAB","n":"%b"}' % encode(b"\xff" * 256)
+    for call, each in (
+        (0, [moved, _OK + b"Content-Length: 4\r\n\r\nblob"]),
+        (0, [_OK + b"Transfer-Encoding: chunked\r\n\r\n4\r\nblob\r\n0\r\n\r\n"]),
+        (1, [login, _OK + b'\r\n{"token":"a"}', moved, _OK + b"\r\nblob"]),
+        (2, [_OK + index + b'Link: <//a.example/b>; rel="next"\r\n' + empty, _OK + index + empty]),
+        (
+            3,
+            [
+                b"HTTP/1.1 404 No\r\n\r\n",
+                moved.replace(b"302", b"202"),
+                b"HTTP/1.1 201 A\r\n",
+            ],
+        ),
+        (4, [_OK + b'\r\n{"jwks_uri":"https://issuer.example/keys"}', _OK + b'\r\n{"keys":[%b]}' % key]),
+    ):
+        yield bytes([call]) + _NEXT.join(each)
+
+
+def read_image(data: bytes) -> None:
+    """A line for each document, the last under the tag; ``<d0>`` is the digest of line 0."""
+    digests, documents = list[bytes](), dict[str, bytes]()
+    for line in data.split(b"\n")[:10]:
+        line = re.sub(rb"<d(\d)>", lambda mark: b"".join(digests[int(mark[1]) :][:1]), line)
+        documents["latest"] = documents[digest_of(line)] = line
+        digests.append(digest_of(line).encode())
+
+    def send(_: Repository, __: str, address: Any, *___: object) -> HttpAnswer:
+        body = documents.get(address.target.rpartition("/")[2])
+        kind = INDEX if b'"manifests"' in (body or b"") else MANIFEST
+        return HttpAnswer(
+            status=404 if body is None else 200, headers={"content-type": kind}, body=body or b""
+        )
+
+    with patch.object(Repository, "_send", send):
+        found = description._describe(
+            read_reference("a.example/widget"), "widget", digests[-2:][0].decode(), 60
+        )
+    json.dumps(found.to_json(), ensure_ascii=False).encode()
+    for each in found.artifacts:
+        check_honest(f"sha256:{each.digest.sha256.hex()}" in documents, each)
+
+
+def images() -> list[bytes]:
+    single = (
+        b'{"os":"linux","architecture":"arm64","created":"2027-01-04","config":{"User":"a","Env":["A=b"],'
+        b'"Labels":{"a":"b"},"ExposedPorts":{"80/tcp":{}},"Healthcheck":{"Test":["a"]}}}\n'
+        b'{"config":{"digest":"<d0>"},"layers":[{"mediaType":"a","digest":"<d0>","size":1}]}'
+    )
+    listed = (
+        b'{"mediaType":"%b","digest":"<d1>","platform":{"os":"linux","architecture":"arm64","variant":"v8"}}'
+    )
+    return [single, b'%b\n{"manifests":[%b]}' % (single, listed % MANIFEST.encode())]
+
+
+@cache
+def _authority() -> x509.Certificate:
+    return x509.load_pem_x509_certificate((SEEDS / "timestamp.pem").read_bytes())
+
+
+def read_timestamp(data: bytes) -> None:
+    """All is read before the signature is checked, so nothing needs to be signed again."""
+    found = open_answer(data, b"message", _authority())
+    check_honest(found.latest == START, found)
+
+
+_ISSUERS: Final = Issuer(forge="github"), Issuer(forge="gitlab")
+_HEADER: Final = b'{"alg":"RS256","kid":"first"}'
+
+
+def _claims(issuer: Issuer) -> bytes:
+    return json.dumps(issuer.claims("audience", at=START), separators=(",", ":")).encode()
+
+
+@cache
+def _sign(message: bytes) -> bytes:
+    return rsa_key("first").sign(message, PKCS1v15(), SHA256())
+
+
+def read_job_token(data: bytes) -> None:
+    """Header and claims on two lines.  The first byte chooses the forge, and whether it signs anything."""
+    signs_anything, forge = divmod(sum(data[:1]) % 4, 2)
+    issuer, (header, _, claims) = _ISSUERS[forge], data[1:].partition(b"\n")
+    signed = encode(header) + b"." + encode(claims)
+    honest = encode(_HEADER) + b"." + encode(_claims(issuer))
+    signature = rsa_key("first").sign(signed, PKCS1v15(), SHA256()) if signs_anything else _sign(honest)
+    keys = {"first": rsa_key("first").public_key()}
+    push = open_token(signed + b"." + encode(signature), keys, issuer.terms(), "widget", "1.0", at=START)
+    said, true = json.loads(claims), json.loads(_claims(issuer))
+    chosen_by_policy = true.keys() - {"aud", "sha", "iat", "nbf", "exp"}
+    check_honest(signs_anything or signed == honest, push)
+    check_honest(all(said[name] == true[name] for name in chosen_by_policy), push)
+
+
+def job_tokens() -> list[bytes]:
+    return [bytes([each]) + _HEADER + b"\n" + _claims(_ISSUERS[each % 2]) for each in range(4)]
+
+
+def read_forge(data: bytes) -> None:
+    """A line for each answer to the gate's look for held jobs.  The first byte chooses the forge."""
+    lines, api = iter(data[1:].split(b"\n")), "https://forge.example"
+
+    def call(*_: object, **__: object) -> HttpAnswer:
+        status, body = next(lines, b"").partition(b" ")[::2]
+        return HttpAnswer(
+            status=int(status) if re.fullmatch(rb"\d{3}", status) else 500, headers={}, body=body
+        )
+
+    guarded = GuardedJob(product="widget", repository="forge.example/acme/widget", workflow="a.yml")
+    with patch.object(HttpClient, "call", call), patch.object(GitLab, "_headers", lambda _: {}):
+        forge: Forge = GitLab(Path(), api) if sum(data[:1]) % 2 else GitHub(1, rsa_key("first"), api)
+        jobs = forge.find_held_jobs(guarded).jobs
+    require(any(each.tag for each in jobs), "job.none")
+
+
+def forges_answers() -> Iterator[bytes]:
+    at, about = "2099-01-04T09:00:00Z", {"message": "a"}
+    run = {
+        "id": 1,
+        "run_attempt": 1,
+        "status": "waiting",
+        "event": "push",
+        "head_sha": "c",
+        "head_branch": "v1",
+    }
+    run |= {"head_commit": about, "actor": {"login": "rita"}, "run_started_at": at}
+    job = {"id": 1, "created_at": at, "status": "manual", "ref": "v1", "pipeline": {"id": 2, "sha": "c"}}
+    job |= {"commit": about, "user": {"username": "rita"}}
+    environment = {"environment": {"name": "release"}}
+    github = [
+        {"id": 1},
+        {"token": "a"},
+        {"workflow_runs": [run]},
+        {"workflow_runs": []},
+        [environment],
+        "c",
+        "a",
+    ]
+    gitlab = [
+        *([environment | {"deployable": job}], [{"id": 2}], [{"status": "failed", "artifacts": []}]),
+        *({"sha": "c", "tag": True, "source": "push", "ref": "v1"}, {"commit": {"id": "c"}}),
+        *({"ci_config_path": "a.yml"}, "a"),
+    ]
+    for forge, said in (b"0", github), (b"1", gitlab):
+        bodies = (each if isinstance(each, str) else json.dumps(each, separators=(",", ":")) for each in said)
+        yield forge + "\n".join(f"200 {body}" for body in bodies).encode()
+
+
+TARGETS: Final = {
+    "forges": Target(refusing(read_forge, HeldError, Refusal), forges_answers),
+    "http": Target(refusing(read_answers, NoAnswerError, Refusal), answers),
+    "images": Target(refusing(read_image), images),
+    "timestamps": Target(refusing(read_timestamp), lambda: [(SEEDS / "timestamp.tsr").read_bytes()]),
+    "job-tokens": Target(refusing(read_job_token), job_tokens),
+}

@@ -1,0 +1,95 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Bundles and status files, from a thief who has no key, some, or all."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import cache, lru_cache, partial
+from typing import Any, Final
+
+from quorumseal.kernel.files import File
+from quorumseal.kernel.status import VerifiedStatus, check_fresh, merge_statuses, open_status
+from quorumseal.kernel.trust import Trust
+from quorumseal.kernel.verifier import Question, VerifiedRelease, verify
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.refusal import Refusal
+from tests.fuzz.target import Target, check_honest
+from tests.fuzz.thief import Theft, honest_drafts, seal
+from tests.stage.documents import ARTIFACT, DAY, MINUTE, START, subject
+
+AT: Final = START + 60 * MINUTE
+QUESTION: Final = Question(
+    files=(File(path=ARTIFACT, sha256=subject(ARTIFACT).digest.sha256),), allow_break_glass=True
+)
+
+
+@lru_cache
+def trust_in(root: bytes) -> Trust:
+    ages: dict[str, Any] = {"max_signed_age": DAY, "max_witnessed_age": DAY}
+    return Trust(organisation="acme", root=digest_of(root), status_required=False, **ages)
+
+
+def statuses_in(lines: list[bytes]) -> list[bytes]:
+    return [line[1:] for line in lines if line.startswith(b"!")]
+
+
+def _says(proved: VerifiedRelease | VerifiedStatus, theft: Theft) -> object:
+    """Return what such a thief must be unable to change."""
+    if isinstance(proved, VerifiedStatus):
+        witnessed = proved.policy.digest, proved.as_of, proved.commits, proved.heads
+        return (proved, witnessed, proved.policy.digest)[theft]
+    approved = proved.commit.ceremony.policy.digest, proved.commit.ceremony.request, proved.artifacts
+    logged = approved, proved.commit, proved.tally, proved.witnessed_at
+    return (logged, logged, approved)[theft]
+
+
+@cache
+def _honest(theft: Theft) -> list[object]:
+    said: list[object] = []
+    for draft in honest_drafts().values():
+        _, lines = seal(b"0" + draft)
+        trust = trust_in(lines[0])
+        said += [_says(open_status(each, trust), theft) for each in statuses_in(lines)]
+        with suppress(Refusal):
+            said.append(_says(verify(lines[-1], trust, QUESTION, status=None, at=AT), theft))
+    return said
+
+
+@cache
+def _honest_root() -> bytes:
+    return seal(b"0" + honest_drafts()["release"])[1][0]
+
+
+def judge(data: bytes) -> str:
+    """Return the refusal's code, or nothing."""
+    theft, lines = seal(data)
+    trust, proved = trust_in(lines[0]), list[VerifiedRelease | VerifiedStatus]()
+    try:
+        statuses = [open_status(each, trust) for each in statuses_in(lines)]
+        proved += statuses
+        status = merge_statuses(statuses) if statuses else None
+        if status is not None:
+            with suppress(Refusal):
+                check_fresh(status, trust, at=AT)
+        proved.append(verify(lines[-1], trust, QUESTION, status=status, at=AT))
+    except Refusal as refusal:
+        code = refusal.code
+    else:
+        code = ""
+    if theft is not Theft.EVERYTHING and lines[0] == _honest_root():
+        for each in proved:
+            check_honest(_says(each, theft) in _honest(theft), each)
+    return code
+
+
+def _seeds(*, with_status: bool) -> Iterator[bytes]:
+    for draft in honest_drafts().values():
+        if (b"\n!" in draft) == with_status:
+            yield from (b"%d%b" % (theft, draft) for theft in Theft)
+            _, lines = seal(b"0" + draft)  # and sealed, so that envelopes and proofs are changed, too
+            yield b"\n".join([b"0" + lines[0], *(b"!" + each for each in statuses_in(lines)), lines[-1]])
+
+
+TARGETS: Final = {
+    "bundle": Target(lambda data: not judge(data), partial(_seeds, with_status=False)),
+    "status": Target(lambda data: not judge(data), partial(_seeds, with_status=True)),
+}

@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What passes between agents and coordinators, but for statements and entries."""
+
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from tempfile import NamedTemporaryFile, TemporaryDirectory
+from typing import Final
+
+from google.protobuf.message import DecodeError
+
+from quorumseal.proofs.log.merkle import Frontier, leaf_hash
+from quorumseal.proofs.log.note import Checkpoint, sign_checkpoint
+from quorumseal.record.findings import Finding, read_findings, write_findings
+from quorumseal.record.marks import Mark
+from quorumseal.refusal import Refusal
+from quorumseal.rules.attachments import Attachment
+from quorumseal.wire import parcels
+from quorumseal.wire.call_tokens import CallToken
+from quorumseal.wire.invitations import Invitation, read_invitation
+from quorumseal.wire.link import LogPage
+from quorumseal.wire.messages import read_envelope, write_envelope
+from quorumseal.wire.refusals import may_refuse_with, read_refusal, write_refusal
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+from tests.fuzz.target import Target, check_honest, refusing
+from tests.stage.documents import START, request, sign
+from tests.stage.keys import secret
+from tests.stage.office import POLICY, founding
+
+_TOKEN: Final = CallToken.make("acme", secret("alice"), at=START)
+_ENVELOPE: Final = sign(request("rita", POLICY, START), "rita")
+_ORIGIN: Final = POLICY.log.origin
+
+
+def read_invitation_line(data: bytes) -> None:
+    text = data.decode(errors="surrogateescape")
+    invitation = read_invitation(text)
+    check_honest(str(invitation) == text.strip() and str(invitation).isascii() and invitation.key, text)
+
+
+def invitations() -> Iterator[bytes]:
+    for address, fingerprint in ("acme.example:7443", bytes(16)), ("[::1]:1,10.0.0.1:65535", b""):
+        parts = {"name": "alice", "organisation": "acme", "address": address}
+        yield str(Invitation(**parts, code=bytes(range(16)), fingerprint=fingerprint)).encode()
+
+
+def read_call_token(data: bytes) -> None:
+    token = CallToken.read([data.decode(errors="surrogateescape")])
+    assert token.holds_at(token.signed_at)
+    token.check_signed(secret("alice").public, "acme")
+    check_honest((token.expires, token.signature) == (_TOKEN.expires, _TOKEN.signature), token)
+
+
+def _signed_tree(*leaves: bytes) -> bytes:
+    tree, _ = Frontier().extend(leaves)
+    return sign_checkpoint(Checkpoint(_ORIGIN, tree.size, tree.root()), secret("log"))
+
+
+_A, _B, _C = map(leaf_hash, (b"a", b"b", b"c"))
+_FORK: Final = parcels.ForkProof(
+    smaller=_signed_tree(_A), larger=_signed_tree(_B, _C), frontier=(_B,), leaves=(_C,)
+)
+
+
+def read_parcel(data: bytes) -> None:
+    with NamedTemporaryFile(buffering=0) as file:
+        file.write(data)
+        items = [*parcels.read_parcel(file.name)]
+    for proof in (each for each in items if isinstance(each, parcels.ForkProof)):
+        smaller, larger = parcels.check_fork_proof(proof, _ORIGIN, [secret("log").public])
+        check_honest((smaller.root, larger.size, proof.frontier) == (_A, 2, (_B,)), proof)
+
+
+def parcel_files() -> Iterator[bytes]:
+    page = LogPage(origin=_ORIGIN, start=1, entries=(b"{}",), frontier=(_A,), checkpoint=b"a", is_last=True)
+    small: list[parcels.Item] = [page, Attachment(data=b"a"), parcels.Cosigned(note=b"a")]
+    with TemporaryDirectory() as folder:
+        for items in small, [_FORK], [founding()], [parcels.SignedItem(envelope=_ENVELOPE)]:
+            parcels.write_parcel(f"{folder}/parcel", items)
+            yield Path(folder, "parcel").read_bytes()
+
+
+def read_message(data: bytes) -> None:
+    """A coordinator's refusal, an envelope in a call, and the findings that an approver attaches."""
+    said = read_refusal(data)
+    check_honest(said.code == "coordinator.refused" or may_refuse_with(said.code), said)
+    check_honest(not any(isinstance(fact, str) and " " in fact for fact in said.facts.values()), said)
+    with suppress(DecodeError, Refusal):
+        envelope = read_envelope(wire.Envelope.FromString(data))
+        if envelope.is_signed_by(secret("rita").public):
+            check_honest(envelope.payload == _ENVELOPE.payload, envelope)
+        return
+    if not said.facts:
+        write_findings(read_findings(data))
+
+
+def messages() -> Iterator[bytes]:
+    yield write_refusal(Refusal("request.expired", expired=START, limit=3, signer="rita", names=("a", "b")))
+    yield write_envelope(_ENVELOPE).SerializeToString()
+    yield write_findings([Finding(code="script", mark=Mark.ALARM, says="It runs a script", quotes=("a",))])
+
+
+TARGETS: Final = {
+    "invitations": Target(refusing(read_invitation_line), invitations),
+    "call-tokens": Target(refusing(read_call_token), lambda: [str(_TOKEN).encode()]),
+    "parcels": Target(refusing(read_parcel), parcel_files),
+    "messages": Target(refusing(read_message), messages),
+}

@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The corpus is replayed without a fuzzer, and the oracles bite."""
+
+import pytest
+
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal_addons.inspect.formats import tar_archive
+from tests.fuzz.target import CORPUS, NAMES, FalseAcceptanceError, load_target, name_of, read_corpus
+from tests.fuzz.targets.verifier import judge
+from tests.fuzz.thief import Theft, honest_drafts
+from tests.inspect.archives import entry
+
+REFUSED = {
+    "release,hold,status,policy,status": "release.held",
+    "release,recent-hold,status": "release.held",
+    "release,revoke,status": "release.revoked",
+    "release,theft,status": "release.revoked_key",
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", NAMES)
+def test_a_reader_accepts_its_seeds_and_survives_its_corpus(name: str) -> None:
+    target = load_target(name)
+    if name not in ("bundle", "status"):  # their drafts have a test of their own
+        assert [seed[:200] for seed in target.seeds() if not target.read(seed)] == []
+    for data in read_corpus(name):
+        try:
+            target.read(data)
+        except Exception as defect:
+            defect.add_note(f"It is {name_of(data)} in corpus/{name}.tar.gz")
+            raise
+
+
+def test_each_target_has_a_corpus() -> None:
+    assert {each.name for each in CORPUS.iterdir()} == {f"{name}.tar.gz" for name in NAMES}
+    assert all(map(read_corpus, NAMES))
+
+
+@pytest.mark.slow
+def test_each_draft_is_sealed_into_the_answer_of_its_story() -> None:
+    codes = {name: judge(b"0" + draft) for name, draft in honest_drafts().items()}
+    assert {name: code for name, code in codes.items() if code} == REFUSED
+
+
+@pytest.mark.slow
+def test_the_oracle_notices_a_verifier_that_believes_any_signature(monkeypatch: pytest.MonkeyPatch) -> None:
+    forged = honest_drafts()["release"].replace(b'"version":"1.0"', b'"version":"6.6"')
+    codes = [judge(b"%d%b" % (theft, forged)) for theft in Theft]
+    assert codes == ["statement.signature"] * 3 + [""]
+
+    monkeypatch.setattr(Envelope, "is_signed_by", lambda *_: True)
+    with pytest.raises(FalseAcceptanceError):
+        judge(b"%d%b" % (Theft.ALL_BUT_A_QUORUM, forged))
+
+
+def test_the_oracle_notices_a_reader_that_overlooks_a_file(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tar_archive, "add_entry", lambda *_: None)
+    with pytest.raises(FalseAcceptanceError):
+        load_target("archives").read(b"\2" + entry("package/a.js", "1"))

@@ -1,0 +1,208 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rules
+
+import (
+	"archive/tar"
+	"compress/gzip"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"quorumseal.dev/verifier/internal/proofs"
+	"quorumseal.dev/verifier/internal/shown"
+	"quorumseal.dev/verifier/internal/strictjson"
+)
+
+// Both verifiers share drafts and corpus. `go test` replays them, and the project's scripts/fuzz goes on from there.
+const shared = "../../../tests/fuzz/"
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func addCorpus(f *testing.F, name string) {
+	file := must(os.Open(shared + "corpus/" + name + ".tar.gz"))
+	defer file.Close()
+	archive := tar.NewReader(must(gzip.NewReader(file)))
+	for _, err := archive.Next(); err != io.EOF; _, err = archive.Next() {
+		f.Add(must(io.ReadAll(must(archive, err))))
+	}
+}
+
+func checkRefusal(t testing.TB, err error) {
+	if err == nil {
+		return
+	}
+	if refusal := AsRefusal(err); refusal.Code == "defect" || strings.ContainsAny(refusal.Fact, "\x1b\r\n") {
+		t.Fatalf("this is no refusal that is safe to show: %q", err)
+	}
+}
+
+// judge returns what the files prove, as far as such a thief must be unable to change it.
+func judge(t testing.TB, lines []string, theft int, withStatus bool) (said []string) {
+	const day = 24 * time.Hour
+	q := Question{
+		Trust: &Trust{root: proofs.Digest([]byte(lines[0])), maxSignedAge: day, maxWitnessedAge: day},
+		Files: []File{{Path: "widget.tar.gz", Hash: "106675dc1490d5cdd6d1f0410731316ce93fc964c6cf6726e2b0d53e19688feb"}},
+		At:    time.Date(2027, 1, 4, 10, 0, 0, 0, time.UTC), AllowBreakGlass: true,
+	}
+	var statuses []*Status
+	var err error
+	for _, line := range lines {
+		if file, isStatus := strings.CutPrefix(line, "!"); isStatus {
+			s, err := ReadStatus([]byte(file), q.Trust)
+			if checkRefusal(t, err); err != nil {
+				return said
+			}
+			witnessed := fmt.Sprint(s.policy.digest, s.entry.at, s.heads)
+			says := []string{fmt.Sprint(witnessed, s.signedAt, s.revocations), witnessed, s.policy.digest, ""}
+			statuses, said = append(statuses, s), append(said, says[theft])
+		}
+	}
+	if withStatus {
+		q.Status, err = Decide(statuses)
+		if checkRefusal(t, err); err != nil {
+			return said
+		}
+	}
+	file := []byte(lines[len(lines)-1])
+	Claims(file, q)
+	r, err := Verify(file, q)
+	if checkRefusal(t, err); err != nil {
+		return said
+	}
+	b := must(readBundle(file))
+	approved := fmt.Sprint(b.chain.policy.digest, b.entries[0].ceremony, r.Product, r.Version, r.Waivers, r.Provisional())
+	logged := fmt.Sprint(approved, b.entries[len(b.entries)-1].digest, r.ApprovedAt, r.Seats, r.Ends)
+	return append(said, []string{logged, logged, approved, ""}[theft])
+}
+
+func fuzzDrafts(f *testing.F, name string) {
+	var honestRoot string
+	var honest [stoleEverything][]string
+	for _, path := range must(filepath.Glob(shared + "drafts/*.txt")) {
+		draft := strings.TrimSuffix(string(must(os.ReadFile(path))), "\n")
+		lines := thief{stoleEverything, true}.seal(draft)
+		honestRoot = lines[0]
+		for theft := range honest {
+			honest[theft] = append(honest[theft], judge(f, lines, theft, false)...)
+			if strings.Contains(draft, "\n!") == (name == "status") {
+				f.Add(fmt.Append(nil, theft, draft))
+			}
+		}
+		if said := judge(f, lines, stoleNothing, false); len(said) != 1+strings.Count(draft, "\n!") {
+			f.Fatalf("%s should be sealed so that its bundle and each status hold", path)
+		}
+	}
+	addCorpus(f, name)
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if len(data) == 0 || len(data) > 1<<15 {
+			return
+		}
+		theft := int(data[0]) % (stoleEverything + 1)
+		lines := thief{theft: theft}.seal(string(data[1:]))
+		for _, said := range judge(t, lines, theft, true) {
+			if theft != stoleEverything && lines[0] == honestRoot && !slices.Contains(honest[theft], said) {
+				t.Fatal("false acceptance:", said)
+			}
+		}
+	})
+}
+
+func FuzzBundle(f *testing.F) { fuzzDrafts(f, "bundle") }
+func FuzzStatus(f *testing.F) { fuzzDrafts(f, "status") }
+
+func FuzzTrust(f *testing.F) {
+	addCorpus(f, "trust")
+	f.Fuzz(func(t *testing.T, data []byte) {
+		trust, err := ReadTrust(data)
+		if checkRefusal(t, err); err != nil {
+			return
+		}
+		var plain map[string]any
+		err = json.Unmarshal(data, &plain)
+		if err != nil || plain["root"] != trust.root || plain["status_required"] != trust.statusRequired {
+			t.Fatalf("false acceptance: Go's library reads %v, error %v", plain, err)
+		}
+	})
+}
+
+// If the first byte is odd, the log's key signs the text, whatever it is.
+func FuzzCheckpoints(f *testing.F) {
+	const seconds = 1799053260
+	owners := thief{theft: stoleEverything}
+	honest := owners.checkpoint("entry", seconds, []string{"alice", "bob"})
+	f.Add([]byte("0" + honest))
+	addCorpus(f, "checkpoints")
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if len(data) == 0 {
+			return
+		}
+		note, isStolen := string(data[1:]), data[0]%2 == 1
+		if text, lines, _ := strings.Cut(note, "\n\n"); isStolen {
+			note = text + "\n\n" + owners.noteLine(thiefsOrigin, "log", "\x01", nil, text+"\n") + lines
+		}
+		checkpoint, err := proofs.OpenCheckpoint(note, thiefsOrigin, keyOf("log"))
+		if err != nil {
+			return
+		}
+		times, _ := checkpoint.Cosigned("acme.example/alice", keyOf("alice/witness"))
+		isHonest := checkpoint.Includes([]byte("entry"), 0, [][]byte{make([]byte, 32)})
+		hasOtherTime := slices.ContainsFunc(times, func(at time.Time) bool { return at.Unix() != seconds })
+		if hasOtherTime || !isHonest && (!isStolen || len(times) > 0) {
+			t.Fatalf("false acceptance: %q", note)
+		}
+	})
+}
+
+// An input is a key as a policy lists it, a line's end, and a signature of "message".
+func FuzzSignatures(f *testing.F) {
+	read := func(data []byte) (key proofs.Key, signed bool) {
+		listed, signature, _ := strings.Cut(string(data), "\n")
+		value, _, err := strictjson.Parse([]byte(listed))
+		if err != nil {
+			return key, false
+		}
+		field := document(value, "key")
+		key = readKey(field)
+		return key, field.fault() == nil && key.Signed([]byte("message"), []byte(signature))
+	}
+	var honest []proofs.Key
+	for line := range strings.Lines(string(must(os.ReadFile(shared + "seeds/signatures.txt")))) {
+		listed, text, _ := strings.Cut(strings.TrimSpace(line), " ")
+		signature, _ := proofs.Base64(text)
+		seed := append([]byte(listed+"\n"), signature...)
+		key, signed := read(seed)
+		if !signed {
+			f.Fatal("this key should have signed:", listed)
+		}
+		honest = append(honest, key)
+		f.Add(seed)
+	}
+	addCorpus(f, "signatures")
+	f.Fuzz(func(t *testing.T, data []byte) {
+		if key, signed := read(data); signed && !slices.ContainsFunc(honest, key.Equal) {
+			t.Fatal("false acceptance:", key)
+		}
+	})
+}
+
+func FuzzTexts(f *testing.F) {
+	addCorpus(f, "texts")
+	f.Fuzz(func(t *testing.T, data []byte) {
+		isControl := func(r rune) bool { return r < ' ' || r >= 0x7f && r < 0xa0 || r >= 0x202a && r <= 0x202e }
+		if text := shown.Foreign(string(data)); strings.ContainsFunc(text, isControl) {
+			t.Fatalf("a screen would obey %q", text)
+		}
+	})
+}

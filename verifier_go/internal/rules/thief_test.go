@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+
+package rules
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"quorumseal.dev/verifier/internal/proofs"
+)
+
+// Each theft includes those before it.
+const (
+	stoleNothing = iota
+	stoleLogKey
+	stoleAllButAQuorum
+	stoleEverything
+)
+
+const thiefsOrigin = "log.acme.example/1"
+
+var (
+	mark   = regexp.MustCompile(`<([tdecki])([0-9]{1,2})((?: [a-z0-9/-]{1,18}){0,6})>`)
+	encode = base64.StdEncoding.EncodeToString
+
+	overheard  = map[[2]string][]byte{} // by label and message: what the honest drafts sign
+	secretKeys = map[string]ed25519.PrivateKey{}
+)
+
+// thief turns a draft into signed files. The project's tests/fuzz/thief.py says how a draft is written.
+type thief struct {
+	theft     int
+	overhears bool
+}
+
+func (t thief) has(label string) bool {
+	switch {
+	case label == "log":
+		return t.theft >= stoleLogKey
+	case label == "rita" || label == "bob" || strings.HasSuffix(label, "/witness"):
+		return t.theft >= stoleAllButAQuorum
+	}
+	return t.theft == stoleEverything
+}
+
+func (t thief) seal(draft string) (lines []string) {
+	for line := range strings.SplitSeq(draft, "\n") {
+		line = mark.ReplaceAllStringFunc(line, func(found string) string {
+			words, earlier := strings.Fields(found[2:len(found)-1]), ""
+			if number, _ := strconv.Atoi(words[0]); number < len(lines) {
+				earlier = lines[number]
+			}
+			return t.fill(found[1], earlier, words[1:])
+		})
+		lines = append(lines, line[:min(len(line), 1<<17)])
+	}
+	return lines
+}
+
+func (t thief) fill(kind byte, line string, words []string) string {
+	switch {
+	case kind == 'd':
+		return proofs.Digest([]byte(line))
+	case kind == 'e':
+		return t.envelope(line, words)
+	case kind == 'c' && len(words) > 0:
+		if seconds, err := strconv.ParseUint(words[0], 10, 64); err == nil {
+			note := strings.ReplaceAll(t.checkpoint(line, seconds, words[1:]), "\n", `\n`)
+			return fmt.Sprintf(`[{"checkpoint":"%s","inclusion":["%064d"],"index":0}]`, note, 0)
+		}
+	case kind == 'k' && len(words) == 1:
+		return fmt.Sprintf(`{"public":"%s","scheme":"ed25519"}`, keyOf(words[0]).Public)
+	case kind == 'i' && len(words) == 1:
+		return keyOf(words[0]).ID()
+	}
+	return line
+}
+
+func (t thief) envelope(payload string, labels []string) string {
+	message := string(envelope{payload: []byte(payload)}.message())
+	var signatures []string
+	for _, label := range labels {
+		signatures = append(signatures, fmt.Sprintf(`{"keyid":"%s","sig":"%s"}`, keyOf(label).ID(), encode(t.sign(label, message))))
+	}
+	slices.Sort(signatures)
+	return fmt.Sprintf(`{"payload":"%s","payloadType":"%s","signatures":[%s]}`,
+		encode([]byte(payload)), payloadType, strings.Join(signatures, ","))
+}
+
+// checkpoint is of a tree with this entry, and a leaf whose hash is zeros.
+func (t thief) checkpoint(entry string, seconds uint64, witnesses []string) string {
+	root := hashOf("\x01" + string(hashOf("\x00"+entry)) + string(make([]byte, 32)))
+	text := thiefsOrigin + "\n2\n" + encode(root) + "\n"
+	note := text + "\n" + t.noteLine(thiefsOrigin, "log", "\x01", nil, text)
+	for _, name := range witnesses {
+		message := fmt.Sprintf("cosignature/v1\ntime %d\n%s", seconds, text)
+		note += t.noteLine("acme.example/"+name, name+"/witness", "\x04", binary.BigEndian.AppendUint64(nil, seconds), message)
+	}
+	return note
+}
+
+func (t thief) noteLine(name, label, kind string, time []byte, message string) string {
+	hint := hashOf(name + "\n" + kind + string(secretOf(label)[32:]))[:4]
+	return "— " + name + " " + encode(slices.Concat(hint, time, t.sign(label, message))) + "\n"
+}
+
+func (t thief) sign(label, message string) []byte {
+	if signature, found := overheard[[2]string{label, message}]; found {
+		return signature
+	}
+	if !t.has(label) {
+		label = "mallory"
+	}
+	signature := ed25519.Sign(secretOf(label), []byte(message))
+	if t.overhears {
+		overheard[[2]string{label, message}] = signature
+	}
+	return signature
+}
+
+func secretOf(label string) ed25519.PrivateKey {
+	if secretKeys[label] == nil {
+		secretKeys[label] = ed25519.NewKeyFromSeed(hashOf(label))
+	}
+	return secretKeys[label]
+}
+
+func keyOf(label string) proofs.Key {
+	const prefix = "\x30\x2a\x30\x05\x06\x03\x2b\x65\x70\x03\x21\x00"
+	return proofs.Key{Scheme: "ed25519", Public: encode(append([]byte(prefix), secretOf(label)[32:]...))}
+}
+
+func hashOf(text string) []byte {
+	hash := sha256.Sum256([]byte(text))
+	return hash[:]
+}
