@@ -1,14 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 """Fuzz the readers of foreign bytes, one after the other.  Times are of the processor, not of the wall."""
 
-import math
 import os
 import re
 import resource
 import shutil
 import subprocess
 import sys
-import time
 from argparse import ArgumentParser
 from pathlib import Path
 from typing import Final
@@ -18,6 +16,7 @@ from tests.fuzz.target import GO_TARGETS, NAMES
 
 PROJECT: Final = Path(__file__).parents[2]
 LONGEST: Final = ("bundle", "status", "archives")
+_MIN_ROUND_INPUTS: Final = 2000
 _GO: Final = {**os.environ, "CGO_ENABLED": "0", "GOFLAGS": "-trimpath"}
 
 
@@ -35,15 +34,15 @@ def _spent_by_children() -> float:
 
 
 def fuzz_go(name: str, seconds: float, folder: Path) -> str:
-    """Go counts the time on the wall, so on a crowded machine it needs several rounds."""
+    """In rounds of so many inputs: Go counts time on the wall, and may take its deadline for a failure."""
     package, function = GO_TARGETS[name]
     place, program = PROJECT / "verifier_go/internal" / package, str(folder / "program")
     _run(["go", "test", "-c", f"-fuzz={function}", "-o", program], folder, place)
     flags = f"run=^$ fuzz={function} parallel=1 fuzzminimizetime=0".split()
-    start, began, spent, inputs = _spent_by_children(), time.monotonic(), 0.0, 0
+    start, spent, inputs = _spent_by_children(), 0.0, 0
     while spent < seconds:
-        wall = math.ceil((seconds - spent) * ((time.monotonic() - began) / spent if spent else 1))
-        words = [f"-test.{each}" for each in (*flags, f"fuzztime={wall}s", f"fuzzcachedir={folder}")]
+        count = _MIN_ROUND_INPUTS + int((seconds - spent) * inputs / spent if spent else 0)
+        words = [f"-test.{each}" for each in (*flags, f"fuzztime={count}x", f"fuzzcachedir={folder}")]
         printed = _run([program, *words], folder, place)
         inputs += max(map(int, re.findall(r"execs: (\d+)", printed)), default=0)
         spent = _spent_by_children() - start
