@@ -35,10 +35,11 @@ def read_plan(policy_file: str) -> Plan:
     """Return what the file says.  Whether a team could work by it is another question."""
     try:
         fields = Fields(_with_dates_as_text(tomllib.loads(policy_file)), _TOP)
+    except (ValueError, RecursionError) as error:
+        raise mistake(f"The policy is not TOML: {visible(str(error))}") from None
+    try:
         plan = _read_whole(fields)
         fields.require_all_read()
-    except (tomllib.TOMLDecodeError, RecursionError) as error:
-        raise mistake(f"The policy is not TOML: {visible(str(error))}") from None
     except FormatError as error:
         raise mistake(f"The policy has a mistake: {_as_people_count(str(error.facts['detail']))}") from None
     return plan
@@ -220,6 +221,8 @@ def _with_dates_as_text(value: object, key: str = "") -> JsonValue:
             return {name: _with_dates_as_text(each, name) for name, each in value.items()}
         case list():
             return [_with_dates_as_text(each) for each in value]
+        case int() if value.bit_length() > 64:  # Python reads any in hex, but cannot print them
+            raise ValueError("a number has more than 64 bits")
         case bool() | int() | str():
             return value
         case datetime():

@@ -56,6 +56,8 @@ def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
     [
         ("[root]", "[root", "not TOML: Expected ']' at the end of a table declaration (at line 13"),
         ("pat = []", "pat = " + "[" * 5000, "not TOML"),
+        pytest.param("threshold = 2", "threshold = " + "9" * 5000, "not TOML", id="5000 digits"),
+        pytest.param("threshold = 2", "threshold = 0x" + "f" * 5000, "more than 64 bits", id="5000 in hex"),
         (TOP, "", "organisation is missing"),
         ("threshold = 2", "treshold = 2", "root.treshold is not a known field"),
         ("threshold = 2", "threshold = 0", "root.threshold: expected an integer, 1 to 64, got 0"),
