@@ -6,7 +6,7 @@
 
 import re
 import sys
-from argparse import SUPPRESS, Action, ArgumentParser
+from argparse import SUPPRESS, Action, ArgumentParser, _AppendAction
 from collections.abc import Iterator
 from functools import cache
 from importlib import import_module
@@ -108,7 +108,7 @@ def write_zsh() -> Iterator[str]:
         count = len(command.split())
         yield f"'{command} '*)\n    shift {count} words\n    (( CURRENT -= {count} ))\n    _arguments -S \\"
         for option, each in options_of(command):
-            again = "*" if isinstance(each.default, list) else ""
+            again = "*" if isinstance(each, _AppendAction) else ""
             says = re.sub(r"[][\\]", r"\\\g<0>", help_of(each))
             yield f"        {quote(f'{again}{option}[{says}]{_zsh_value(each)}')} \\"
         for each in positionals_of(command):

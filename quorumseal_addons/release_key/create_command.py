@@ -57,7 +57,7 @@ class Setup(Value):
 
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
-    add("--product", action="append", default=[], required=True, type=read_name, help="one that it signs")
+    add("--product", action="append", required=True, type=read_name, help="one that it signs")
     add("--trust", metavar="FILE", help="a trust file from a signer, and never from the coordinator")
     add(
         "--folder",
