@@ -10,6 +10,7 @@ from typing import Final
 
 from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import ExplainedError
+from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.refusal import FormatError
 from quorumseal.terminal.foreign_text import as_word, visible
@@ -20,25 +21,37 @@ _MAX_SETTINGS_BYTES: Final = 1 << 20
 @contextmanager
 def reading_settings(file: Path, table: str | None = None) -> Iterator[Fields]:
     """Yield the settings before the first table, or those of one table; refuse any that nobody has read."""
+    whole = read_all_settings(file)
+    own = {name: value for name, value in whole.items() if not isinstance(value, dict)}
     try:
-        written = tomllib.loads(read_bytes(str(file), _MAX_SETTINGS_BYTES).decode())
-        whole = json.loads(json.dumps(written, default=lambda _: None))  # no setting is a date
-        own = {name: value for name, value in whole.items() if not isinstance(value, dict)}
         fields = Fields(own) if table is None else Fields(whole.get(table, {}), table)
         yield fields
         fields.require_all_read()
-    except (FormatError, tomllib.TOMLDecodeError, UnicodeDecodeError) as error:
-        detail = error.facts["detail"] if isinstance(error, FormatError) else error
-        reason = f"{as_word(str(file))} has a mistake: {visible(str(detail))}"
-        next_step = "Correct it; or if it is for a newer Quorumseal, install that."
-        raise ExplainedError("usage.settings", reason, next_step) from None
+    except FormatError as error:
+        raise _mistake(file, error) from None
+
+
+def read_all_settings(file: Path) -> dict[str, JsonValue]:
+    """Return them unchecked, for a look at what somebody else reads."""
+    try:
+        written = tomllib.loads(read_bytes(str(file), _MAX_SETTINGS_BYTES).decode())
+        return dict(json.loads(json.dumps(written, default=lambda _: None)))  # no setting is a date
+    except (FormatError, ValueError, RecursionError) as error:
+        raise _mistake(file, error) from None
 
 
 def require_known_tables(file: Path, known: Collection[str]) -> None:
     """Refuse a table that nobody reads: misspelt, it would leave its add-on off without a word."""
-    for name, value in tomllib.loads(read_bytes(str(file), _MAX_SETTINGS_BYTES).decode()).items():
+    for name, value in read_all_settings(file).items():
         if isinstance(value, dict) and name not in known:
             reason = f"Nothing reads the table [{visible(name)}] of {as_word(str(file))}"
             raise ExplainedError(
                 "usage.settings", reason, f"Rename it, and restart. Known: {', '.join(known)}."
             )
+
+
+def _mistake(file: Path, error: Exception) -> ExplainedError:
+    detail = error.facts["detail"] if isinstance(error, FormatError) else error
+    reason = f"{as_word(str(file))} has a mistake: {visible(str(detail))}"
+    next_step = "Correct it; or if it is for a newer Quorumseal, install that."
+    return ExplainedError("usage.settings", reason, next_step)

@@ -2,12 +2,11 @@
 """``[pages]`` of ``coordinator.toml``.  The manual explains each setting."""
 
 import re
-import tomllib
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Final
 
-from quorumseal.cli.settings import reading_settings
+from quorumseal.cli.settings import read_all_settings, reading_settings
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.value import Value
 
@@ -38,9 +37,9 @@ class PagesSettings(Value):
 
 def read_pages_settings(file: Path) -> PagesSettings | None:
     """Return nothing without the table.  Unless a proxy is named, only this machine may reach the pages."""
+    if "pages" not in read_all_settings(file):  # an empty table counts
+        return None
     with reading_settings(file, "pages") as fields:
-        if "pages" not in tomllib.loads(file.read_text(encoding="utf-8")):  # an empty table counts
-            return None
         url, approval_page = _origin(fields, "url"), _origin(fields, "approval_page")
         behind_sign_in = "behind_sign_in" in fields and fields.flag("behind_sign_in")
         if not url and (approval_page or behind_sign_in):

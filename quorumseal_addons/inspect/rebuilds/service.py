@@ -2,10 +2,9 @@
 """Starts rebuilds, if the agent's settings have ``[rebuild]``."""
 
 import threading
-import tomllib
 
 from quorumseal.cli.refusals import ExplainedError
-from quorumseal.cli.settings import reading_settings
+from quorumseal.cli.settings import read_all_settings, reading_settings
 from quorumseal.seams.host import AgentHost
 
 
@@ -14,11 +13,11 @@ def serve(host: AgentHost, stop: threading.Event) -> None:
         if not fields.names():
             return
         command = fields.texts("command")
-    agents = tomllib.loads(host.settings_file.read_text())  # the agent has checked its own
+    agents = read_all_settings(host.settings_file)  # the agent has checked its own
     if not (command and agents.get("approve_matching") and "artifacts" in agents):
         reason = "[rebuild] needs a command, and the agent needs artifacts and approve_matching"
         raise ExplainedError("usage.settings", reason, "Set them in agent.toml, and start the agent again.")
 
     from quorumseal_addons.inspect.rebuilds.rebuilder import Rebuilder
 
-    Rebuilder(host, command, host.folder / agents["artifacts"], stop).run()
+    Rebuilder(host, command, host.folder / str(agents["artifacts"]), stop).run()
