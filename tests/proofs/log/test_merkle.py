@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Frontier, proofs and verification against the RFC's recursive definitions, written naively."""
 
-from collections.abc import Callable
 from functools import cache
 from hashlib import sha256
 
@@ -160,11 +159,6 @@ def test_no_tree_has_a_negative_size() -> None:
         frontier_nodes(-1)
 
 
-def refused(detail: str, check: Callable[[list[bytes]], None], proof: list[bytes]) -> None:
-    with refuses(ProofError, detail):
-        check(proof)
-
-
 def flipped(value: bytes, bit: int) -> bytes:
     return (int.from_bytes(value) ^ 1 << bit).to_bytes(len(value))
 
@@ -184,12 +178,9 @@ def spoilt(proof: list[bytes], bits: range) -> list[list[bytes]]:
 def test_no_spoilt_inclusion_proof_verifies() -> None:
     for index, size in [(index, size) for index, size in INCLUSIONS if size <= SPOILT]:
         bits = range(256) if size <= EACH_BIT else range(size % 256, 256, 101)
-
-        def check(proof: list[bytes], index: int = index, size: int = size) -> None:
-            verify_inclusion(LEAVES[index], index, size, proof, root_of(0, size))
-
         for proof in spoilt(path(index, 0, size), bits):
-            refused(NOT_INCLUDED, check, proof)
+            with refuses(ProofError, NOT_INCLUDED):
+                verify_inclusion(LEAVES[index], index, size, proof, root_of(0, size))
 
 
 def test_an_inclusion_proof_holds_for_its_leaf_at_its_index_under_its_root_only() -> None:
@@ -215,13 +206,7 @@ def test_a_large_tree_of_equal_leaves_proves_what_it_holds(data: st.DataObject) 
     levels = [leaf]
     for _ in range(53):
         levels.append(sha256(b"\x01" + levels[-1] * 2).digest())
-    new = data.draw(st.integers(1, 2**53 - 1))
-    old = data.draw(st.integers(1, new))
-
-    def root(size: int) -> bytes:
-        return Frontier(size, tuple(levels[level] for level, _ in frontier_nodes(size))).root()
-
-    def node(level: int, _index: int) -> bytes:
-        return levels[level]
-
-    verify_inclusion(leaf, old - 1, new, prove_inclusion(old - 1, new, node), root(new))
+    size = data.draw(st.integers(1, 2**53 - 1))
+    index = data.draw(st.integers(0, size - 1))
+    root = Frontier(size, tuple(levels[level] for level, _ in frontier_nodes(size))).root()
+    verify_inclusion(leaf, index, size, prove_inclusion(index, size, lambda level, _: levels[level]), root)

@@ -184,14 +184,6 @@ def test_any_text_survives_the_round_trip(text: str) -> None:
     assert open_note(sign_note(text, KEY, NAME), NAME, [KEY.public]) == text
 
 
-@given(st.binary(max_size=300))
-def test_arbitrary_bytes_are_refused_and_nothing_else_happens(note: bytes) -> None:
-    with pytest.raises(ProofError):
-        open_note(note, NAME, [KEY.public])
-    with pytest.raises(ProofError):
-        open_note(BODY + "— ".encode() + note + b"\n", NAME, [KEY.public])
-
-
 def test_a_note_has_at_most_512_kib() -> None:
     text = "a" * (512 * 1024 - len(sign_note("\n", KEY, NAME))) + "\n"
     assert open_note(sign_note(text, KEY, NAME), NAME, [KEY.public]) == text

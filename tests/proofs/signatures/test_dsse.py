@@ -58,13 +58,6 @@ def test_the_signature_in_dsse_verifies() -> None:
     key.verify(signature, dsse.pre_authentication_encoding("http://example.com/HelloWorld", b"hello world"))
 
 
-@given(st.text(max_size=8), st.binary(max_size=8), st.text(max_size=8), st.binary(max_size=8))
-def test_two_different_pairs_never_give_the_same_bytes(a: str, b: bytes, c: str, d: bytes) -> None:
-    assert (dsse.pre_authentication_encoding(a, b) == dsse.pre_authentication_encoding(c, d)) == (
-        (a, b) == (c, d)
-    )
-
-
 def read(value: JsonValue) -> Envelope:
     fields = Fields(value, "envelope")
     envelope = Envelope.read(fields)

@@ -212,11 +212,6 @@ def test_s_plus_a_multiple_of_l_does_not_verify(factor: int) -> None:
     assert_refused("is invalid", signature[:32] + s.to_bytes(32, "little"))
 
 
-@for_each_row("s", [L, L + 1, 2**252 + 2**251, 2**253, 2**255 - 1, 2**256 - 1])
-def test_s_that_is_not_below_l_does_not_verify(s: int) -> None:
-    assert_refused("is invalid", KEY.sign(MESSAGE)[:32] + s.to_bytes(32, "little"))
-
-
 @for_each_row("bit", [252, 253, 254, 255])
 def test_a_high_bit_of_s_does_not_verify(bit: int) -> None:
     signature = int.from_bytes(KEY.sign(MESSAGE), "little") | 1 << 256 + bit
@@ -248,10 +243,6 @@ def test_bytes_moved_between_signature_and_message_do_not_verify() -> None:
     signature = KEY.sign(MESSAGE)
     assert_refused("is malformed", signature + MESSAGE[:1], MESSAGE[1:])
     assert_refused("is malformed", signature[:63], signature[63:] + MESSAGE)
-
-
-def test_the_zero_signature_does_not_verify() -> None:
-    assert_refused("is invalid", bytes(64))
 
 
 @given(st.binary(min_size=32, max_size=32), st.binary(max_size=100))

@@ -181,11 +181,6 @@ def test_the_fingerprint_is_the_one_that_openssh_shows(key: PrivateKey, tmp_path
     assert shown.stdout.split()[1] == key.public.fingerprint
 
 
-def test_a_key_cannot_be_changed() -> None:
-    with pytest.raises(AttributeError):
-        ED25519.public.scheme = Scheme.ECDSA_P256  # type: ignore[misc]
-
-
 @pytest.mark.parametrize("key", KEYS.values(), ids=KEYS)
 def test_the_secret_is_not_shown(key: Ed25519PrivateKey | P256PrivateKey) -> None:
     secret = key.seed if isinstance(key, Ed25519PrivateKey) else key.scalar

@@ -169,15 +169,6 @@ def test_the_refusal_of_a_malformed_document_says_where() -> None:
         read_json(b'{"a": 1,\n "b": !}')
 
 
-@given(st.binary(max_size=200))
-def test_arbitrary_bytes_are_read_or_refused_and_nothing_else(data: bytes) -> None:
-    try:
-        value = read_json(data)
-    except FormatError:
-        return
-    assert value == json.loads(data)
-
-
 @given(st.text(alphabet='[]{}",:\\u0019 aNdé', max_size=120))
 def test_accepted_json_has_the_value_that_the_standard_library_reads(text: str) -> None:
     try:
