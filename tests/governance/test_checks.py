@@ -11,10 +11,10 @@ from quorumseal.governance.plan import plan_of
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.signers import Key
-from quorumseal.refusal import Refusal
 from quorumseal.rules.proposals import Proposal
 from quorumseal.value import replace
 from tests.governance.acme import GovernedOffice, enrolment, first_proposal, refusal_of, with_policy
+from tests.kernel.answers import MALFORMED, answer
 from tests.stage.documents import DAY, START, names, revoked_keys
 from tests.stage.keys import key
 
@@ -89,16 +89,15 @@ def test_a_revoked_key_never_counts_for_more_than_before() -> None:
 def test_a_past_that_this_replica_lacks_and_unknown_notes_are_refused() -> None:
     office = GovernedOffice()
     honest, other = office.wish(), heads_of([Outcome(commit=FIRST_HEAD)])[-1]
-    hostile: list[dict[str, Any]] = [
-        {"seen": other},
-        {"history": ()},
-        {"revoked_keys": revoked_keys("old", other)},
-        {"notes": {**office.state.terms.to_json(), "holders": []}},
-        {"notes": replace(office.state.terms, drill=True).to_json()},
+    hostile: list[tuple[dict[str, Any], str]] = [
+        ({"seen": other}, "proposal.seen"),
+        ({"history": ()}, "proposal.stale"),
+        ({"revoked_keys": revoked_keys("old", other)}, "proposal.seen"),
+        ({"notes": {**office.state.terms.to_json(), "unknown": 1}}, MALFORMED),
+        ({"notes": replace(office.state.terms, drill=True).to_json()}, "proposal.unsafe"),
     ]
-    for changes in hostile:
-        with pytest.raises(Refusal):
-            check_change(with_policy(honest, **changes), office.memory, at=office.now)
+    for changes, code in hostile:
+        assert answer(check_change, with_policy(honest, **changes), office.memory, at=office.now) == code
 
 
 def test_a_new_log_inherits_exactly_what_this_replica_knows() -> None:

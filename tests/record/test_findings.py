@@ -1,11 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-import pytest
 
 from quorumseal.kernel.documents import write_file
 from quorumseal.record.findings import Finding, Findings, arrange_findings, read_findings, write_findings
 from quorumseal.record.marks import Mark
-from quorumseal.refusal import Refusal
 from quorumseal.value import replace
+from tests.kernel.answers import MALFORMED, answer
 from tests.stage.records import BUILT, SCRIPT
 from tests.stage.table import for_each_row
 
@@ -44,8 +43,6 @@ def test_the_largest_findings_can_be_read() -> None:
     "content",
     [
         b"",
-        b"{}",
-        b" " * (256 << 10) + b" ",
         write_file(Findings(findings=tuple(many(41, Mark.FACT)))),
         write_file(Findings(findings=(replace(SCRIPT, says="x" * 201),))),
         write_file(Findings(findings=(replace(SCRIPT, quotes=("x",) * 4),))),
@@ -54,5 +51,9 @@ def test_the_largest_findings_can_be_read() -> None:
     ],
 )
 def test_findings_that_no_agent_writes_are_refused(content: bytes) -> None:
-    with pytest.raises(Refusal):
-        read_findings(content)
+    assert answer(read_findings, content) == MALFORMED
+
+
+@for_each_row("size, expected", [(256 << 10, "format.unknown"), ((256 << 10) + 1, MALFORMED)])
+def test_only_256_kibibytes_are_read_as_far_as_their_type(size: int, expected: str) -> None:
+    assert answer(read_findings, b"{}".ljust(size)) == expected

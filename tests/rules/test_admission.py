@@ -13,7 +13,7 @@ from quorumseal.rules.notes import Evidence, RequestNotes
 from quorumseal.value import replace
 from tests.kernel.answers import FOREIGN, MALFORMED, OK, SKEW, TICK, answer
 from tests.rules.attempts import approves, asks, attempt, office_releasing, rejects, sends
-from tests.stage.documents import DAY, MINUTE, START, names, need, rejection, sign, subject
+from tests.stage.documents import DAY, MINUTE, START, approval, names, need, rejection, sign, subject
 from tests.stage.keys import key
 from tests.stage.office import ROLES, Office
 from tests.stage.table import for_each_row
@@ -92,6 +92,14 @@ def test_a_draft_is_judged_as_it_will_be_once_signed() -> None:
     assert (
         foresee(type("Later", (Statement,), {"TYPE": "later"})(signer="rita", signed_at=START))
         == "format.unknown"
+    )
+
+
+def test_a_decision_that_stands_in_its_ceremony_is_not_admitted_again() -> None:
+    office = Office()
+    said = office.submit(approval("alice", office.ask(), office.now, ROLES))
+    assert (
+        answer(admit, said, key("alice"), office.state, office.store, at=office.now) == "statement.repeated"
     )
 
 
@@ -185,8 +193,8 @@ def test_a_second_approval_must_add_something() -> None:
     answers = []
     for by in ("bob/phone", "bob/phone", "alice", "alice", "bob", "bob", "bob/phone"):
         office.wait(MINUTE)
-        answers.append(approves(office, asked, by) == OK)
-    assert answers == [True, False, True, False, True, False, False]
+        answers.append(approves(office, asked, by))
+    assert answers == [OK, "decision.repeated"] * 3 + ["decision.repeated"]
 
 
 def test_spare_approvals_do_not_crowd_out_a_needed_one_or_a_rejection(

@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
+from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.rules.cases import Ending
 from quorumseal.rules.history import MemoryStore
 from quorumseal.rules.proposals import (
@@ -21,13 +22,18 @@ from quorumseal.rules.step import Step
 from quorumseal.rules.terms import AgentKey
 from quorumseal.value import replace
 from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer, reread
-from tests.rules.attempts import attempt
+from tests.rules.attempts import AT_ONCE, attempt
 from tests.stage.documents import DAY, START, need, revoked_keys, sign, signer
 from tests.stage.keys import key, secret
 from tests.stage.office import POLICY, ROOT, TERMS, Office, founding, witnessed_log
 from tests.stage.table import for_each_row
 
 NEW_LOG = witnessed_log(origin="log.acme.example/2")
+
+
+def seats(count: int) -> dict[str, Any]:
+    quorum = (*(need(f"role{each}", 50) for each in range(9)), need("last", count - 450))
+    return {"rules": (replace(POLICY.rules[0], quorum=quorum),)}
 
 
 def agent(label: str) -> dict[str, Any]:
@@ -60,6 +66,11 @@ def test_all_keys_of_an_enrolment_sign_it(keys: str, by: str, expected: str) -> 
         voucher=key(voucher),
     )
     assert answer(open_enrolment, sign(enrolment, by)) == expected
+
+
+@for_each_row("size, expected", [(4096, "format.unknown"), (4097, "statement.too_large")])
+def test_only_four_kibibytes_of_an_enrolment_are_read(size: int, expected: str) -> None:
+    assert answer(open_enrolment, sign_payload(b"{}".ljust(size), secret("erin"))) == expected
 
 
 @pytest.mark.slow
@@ -100,6 +111,8 @@ def test_all_keys_of_an_enrolment_sign_it(keys: str, by: str, expected: str) -> 
             {"root": replace(ROOT, signers=(*ROOT.signers, *(signer(f"x{n}", "root") for n in range(62))))},
             "proposal.members",
         ),
+        (seats(500), OK),
+        (seats(501), "proposal.seats"),
         ({"log": witnessed_log(threshold=4)}, "proposal.witnesses"),
         ({"log": witnessed_log(by="log/p256")}, "proposal.witnesses"),
         (agent("alice"), "proposal.agents"),
@@ -200,7 +213,7 @@ def test_a_new_log_inherits_each_revocation_and_all_since_the_last_policy(kept: 
     [
         ({}, True),
         (agent("erin"), True),
-        ({"notes": replace(TERMS, at_once=True).to_json()}, False),
+        ({"notes": AT_ONCE}, False),
         ({"signers": POLICY.signers[:-1]}, False),
         ({"notes": replace(TERMS, agents=TERMS.agents[:-1]).to_json()}, False),
         ({"log": NEW_LOG}, False),
