@@ -2,6 +2,7 @@
 """Both verifiers give the same answer to mutants.
 
 ``forger``      plays a story, signs everything, and lets each part be changed before it is signed
+``checkpoints`` the forger's log
 ``stories``     what happens when nothing is changed
 ``values``      changes of JSON values
 ``spellings``   changes of bytes

@@ -14,7 +14,7 @@ from quorumseal.rules.proposals import Enrolment, Proposal
 from quorumseal.value import replace
 from tests.governance.acme import FILE, GovernedOffice, enrolment, refusal_of
 from tests.stage.documents import DAY, names
-from tests.stage.keys import key
+from tests.stage.keys import key, key_ids
 
 SPARE = enrolment("carol/spare", agent="carol/witness", voucher="carol", is_spare=True)
 
@@ -25,10 +25,6 @@ def holds(proposal: Proposal, name: str, labels: str) -> bool:
 
 def revoked(proposal: Proposal) -> set[str]:
     return {each.id for each in proposal.policy.revoked_keys}
-
-
-def ids(labels: str) -> set[str]:
-    return {key(each).id for each in labels.split()}
 
 
 def test_without_wishes_nothing_changes() -> None:
@@ -101,7 +97,7 @@ def test_a_leavers_keys_are_removed_and_revoked_only_if_asked() -> None:
     assert gone.root is not None
     assert [each.name for each in gone.root.signers] == ["alice", "bob"]
     office.grant(remove=names("carol"))
-    assert revoked(office.wish(revoke=names("carol"))) == ids("carol carol/witness")
+    assert revoked(office.wish(revoke=names("carol"))) == key_ids("carol carol/witness")
 
 
 def test_whom_the_file_leaves_without_keys_gets_none_by_an_enrolment() -> None:
@@ -163,7 +159,7 @@ def test_blocked_keys_are_revoked_and_bring_no_others(enrolled: list[Enrolment],
     office.block("carol", "alice bob")
     proposal = office.wish(*enrolled)
     assert holds(proposal, "carol", keys)
-    assert revoked(proposal) == ids("carol carol/witness")
+    assert revoked(proposal) == key_ids("carol carol/witness")
     check_change(proposal, office.memory, at=office.now)
     office.adopt(office.signed(proposal))
 
@@ -183,7 +179,7 @@ def test_a_spare_key_outlasts_the_laptop_and_the_laptop_a_spare_key() -> None:
     laptop, spare = ({"revoke": frozenset({fingerprint(key(each))})} for each in ("carol", "carol/spare"))
     assert holds(office.wish(enrolment("carol/2"), **laptop), "carol", "carol/2 carol/spare carol/2/witness")
     assert holds(office.wish(enrolment("carol/spare"), **laptop), "carol", "carol/spare carol/spare/witness")
-    assert revoked(office.wish(**laptop)) == ids("carol carol/witness")
+    assert revoked(office.wish(**laptop)) == key_ids("carol carol/witness")
     assert holds(office.wish(**spare), "carol", "carol carol/witness")
 
 
@@ -219,9 +215,9 @@ def test_a_name_revokes_all_keys_that_it_ever_had_though_only_some_are_blocked()
     office = GovernedOffice()
     office.grant(enrolment("carol/2", agent="carol/witness", voucher="carol"))
     office.grant(replace(SPARE, voucher=key("carol/2")))
-    office.block("carol", "alice bob", keys=frozenset(ids("carol/spare")))
-    assert revoked(office.wish()) == ids("carol/spare")
-    assert revoked(office.wish(revoke=names("carol"))) == ids("carol carol/2 carol/spare carol/witness")
+    office.block("carol", "alice bob", keys=key_ids("carol/spare"))
+    assert revoked(office.wish()) == key_ids("carol/spare")
+    assert revoked(office.wish(revoke=names("carol"))) == key_ids("carol carol/2 carol/spare carol/witness")
 
 
 def test_unattended_no_key_is_listed_on_the_coordinators_word() -> None:

@@ -11,11 +11,10 @@ from quorumseal.governance.words import fingerprint
 from quorumseal.governance.workability import check_plan
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.value import replace
-from tests.governance.acme import GovernedOffice
+from tests.governance.acme import GovernedOffice, refusal_of
 from tests.stage.documents import names
 from tests.stage.keys import key, secret
 from tests.stage.office import POLICY, ROOT
-from tests.stage.served import refusal_of
 
 PLAN = write_plan(plan_of(ROOT, POLICY))
 
@@ -44,7 +43,7 @@ def test_a_release_key_is_read_as_it_was_written(label: str) -> None:
     ids=lambda each: each[-24:],
 )
 def test_policy_toml_takes_one_plain_key_for_each_product(lines: str, says: str) -> None:
-    assert says in str(refusal_of(lambda: check_plan(read_plan(PLAN + lines), is_founding=False)))
+    assert says in refusal_of(lambda: check_plan(read_plan(PLAN + lines), is_founding=False))
 
 
 def test_one_more_product_under_a_key_is_shown_as_weakening_all_of_them() -> None:

@@ -8,15 +8,11 @@ from quorumseal.rules.notes import Block
 from tests.kernel.answers import FOREIGN, OK, TICK
 from tests.rules.attempts import declares
 from tests.stage.documents import DAY, MINUTE, signer
-from tests.stage.keys import key
+from tests.stage.keys import key, key_ids
 from tests.stage.office import POLICY, Office
 from tests.stage.table import for_each_row
 
 INVITATION = key("invitation")
-
-
-def ids(labels: str) -> frozenset[str]:
-    return frozenset(key(each).id for each in labels.split())
 
 
 @for_each_row(
@@ -37,15 +33,15 @@ def test_a_key_blocks_itself_and_two_persons_block_any(owner: str, by: str, bloc
     for each in by.split():
         office.wait(MINUTE)
         office.block(owner, each)
-    assert office.state.blocked == ids(blocked)
+    assert office.state.blocked == key_ids(blocked)
     assert len(all_blocks(office.store)) == len(by.split())
 
 
 def test_only_the_keys_that_both_name_are_blocked() -> None:
     office = Office()
     office.block("dan", "alice")
-    office.block("dan", "dan/spare", keys=ids("dan"))
-    assert office.state.blocked == ids("dan")
+    office.block("dan", "dan/spare", keys=key_ids("dan"))
+    assert office.state.blocked == key_ids("dan")
 
 
 @for_each_row(
@@ -55,8 +51,8 @@ def test_only_the_keys_that_both_name_are_blocked() -> None:
         ("alice", {}, "block.repeated"),
         ("ci", {}, "block.not_allowed"),
         ("bob/phone", {}, "statement.passkey"),
-        ("bob", {"keys": ids("alice")}, "block.keys"),
-        ("bob", {"keys": ids("log")}, "block.keys"),
+        ("bob", {"keys": key_ids("alice")}, "block.keys"),
+        ("bob", {"keys": key_ids("log")}, "block.keys"),
         ("bob", {"keys": frozenset()}, "block.keys"),
         ("bob", {"policy": FOREIGN}, "statement.policy"),
     ],
@@ -80,7 +76,7 @@ def test_a_thief_completes_no_word_that_has_lapsed(between: str) -> None:
     else:
         office.block("alice", "alice")
     office.block("carol", "bob")
-    assert not office.state.blocked & ids("carol")
+    assert not office.state.blocked & key_ids("carol")
 
 
 @for_each_row(
@@ -110,4 +106,4 @@ def test_a_block_lasts_while_a_policy_lists_the_key() -> None:
             signer("dan/2 dan/spare", "security") if each.name == "dan" else each for each in POLICY.signers
         )
     )
-    assert office.state.blocked == ids("dan/spare dan/witness")
+    assert office.state.blocked == key_ids("dan/spare dan/witness")

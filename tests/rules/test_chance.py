@@ -13,15 +13,13 @@ from quorumseal.rules.notes import Extension
 from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.state import read_snapshot, revocations_of, write_snapshot
 from quorumseal.rules.step import next_change
-from quorumseal.value import replace
 from tests.kernel.answers import OK
-from tests.rules.attempts import approves, asks, attempt, declares, rejects, verdict
+from tests.rules.attempts import AT_ONCE, approves, asks, attempt, declares, rejects, verdict
 from tests.stage.documents import DAY, HOUR, MINUTE, subject
-from tests.stage.office import TERMS, Office
+from tests.stage.office import Office
 from tests.stage.table import for_each_row
 
 PEOPLE = ("alice", "bob", "bob/phone", "carol", "dan", "dan/spare", "rita")
-AT_ONCE = replace(TERMS, at_once=True).to_json()
 
 
 def act(office: Office, chance: Random) -> None:

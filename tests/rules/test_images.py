@@ -4,7 +4,7 @@
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.rules.file_names import check_artifact_names
 from quorumseal.rules.images import files_in, images_in
-from tests.stage.desk import refuses
+from tests.kernel.answers import answer
 from tests.stage.table import for_each_row
 
 DIGEST = "sha256:" + "00" * 32
@@ -36,5 +36,5 @@ def test_platforms_are_named_below_their_image_and_no_name_misleads() -> None:
     check_artifact_names(
         [artifact("widget", "r.example/widget"), artifact("widget/linux", "r.example/widget")]
     )
-    with refuses("request.name_character"):
-        check_artifact_names([artifact("widget/$(id)", "r.example/widget")])
+    misleading = artifact("widget/$(id)", "r.example/widget")
+    assert answer(check_artifact_names, [misleading]) == "request.name_character"

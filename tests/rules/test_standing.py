@@ -9,9 +9,8 @@ from quorumseal.kernel.status import open_status
 from quorumseal.rules.outcomes import head_before
 from quorumseal.rules.standing import Condition, open_whole_release, standing_of
 from quorumseal.value import replace
-from tests.kernel.answers import OK
+from tests.kernel.answers import OK, answer
 from tests.rules.attempts import asks, verdict
-from tests.stage.desk import refuses
 from tests.stage.documents import DAY, MINUTE, approval, revoked_keys, signer, subject
 from tests.stage.office import POLICY, ROLES, TERMS, Office, witnessed_log
 from tests.stage.table import for_each_row
@@ -163,5 +162,4 @@ def test_a_whole_release_is_stopped_by_its_bytes_although_none_are_at_hand() -> 
     office.look("bob")
     bundle, status = office.bundle(twin), open_status(office.status_file(), office.trust)
     assert open_whole_release(bundle, office.trust, status=None, at=office.now).ceremony.request == twin
-    with refuses("release.held"):
-        open_whole_release(bundle, office.trust, status=status, at=office.now)
+    assert answer(open_whole_release, bundle, office.trust, status=status, at=office.now) == "release.held"

@@ -13,7 +13,7 @@ from quorumseal.rules.history import Logged, MemoryStore
 from quorumseal.rules.notes import Reminder
 from quorumseal.rules.step import Step, has_arrived, next_change
 from tests.kernel.answers import TICK, answer
-from tests.stage.documents import DAY, START, approval, sign
+from tests.stage.documents import DAY, MINUTE, START, approval, sign
 from tests.stage.office import ROLES, Office
 
 
@@ -30,6 +30,16 @@ def test_a_status_follows_each_policy_each_commit_and_each_quiet_day() -> None:
     assert written(office, 8) == ""
     office.wait(TICK)
     assert written(office, 8) == "status"
+
+
+def test_a_status_is_renewed_only_once_the_last_is_too_old() -> None:
+    office, written = Office(), []
+    for minutes in (59, 1, 0):
+        office.wait(minutes * MINUTE)
+        with office.step() as step:
+            step.renew_status(60 * MINUTE)
+        written.append(sum(each.entry.type == "status" for each in office.store.entries))
+    assert written == [1, 2, 2]
 
 
 def test_sending_a_statement_again_writes_nothing_even_after_its_end() -> None:

@@ -13,13 +13,11 @@ from quorumseal.rules import publication
 from quorumseal.rules.publication import bundle_name, changes_publication, make_status, witnessed_since
 from quorumseal.value import replace
 from tests.kernel.answers import OK, SKEW, answer
-from tests.rules.attempts import attempt, verdict
+from tests.rules.attempts import AT_ONCE, attempt, verdict
 from tests.stage.documents import DAY, HOUR, MINUTE, START
 from tests.stage.keys import key, secret
-from tests.stage.office import FOUNDERS, TERMS, Office, witnessed_log
+from tests.stage.office import FOUNDERS, Office, witnessed_log
 from tests.stage.table import for_each_row
-
-AT_ONCE = replace(TERMS, at_once=True).to_json()
 
 
 def cosigns(office: Office, note: bytes) -> str:

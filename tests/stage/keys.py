@@ -30,5 +30,9 @@ def key(label: str) -> Key:
     return Key.of(secret(label).public)
 
 
+def key_ids(labels: str) -> frozenset[str]:
+    return frozenset(key(each).id for each in labels.split())
+
+
 def owner(label: str) -> str:
     return label.partition("/")[0]
