@@ -3,14 +3,14 @@
 
 import os
 import re
-import time
+from collections import defaultdict
 from contextlib import redirect_stderr
 from importlib import import_module
 from io import StringIO
 from pathlib import Path
 from random import Random
 from types import ModuleType
-from typing import Final
+from typing import Any, Final
 
 from coverage import Coverage
 
@@ -64,13 +64,17 @@ def fuzz(name: str, seconds: float, folder: Path) -> str:
 
 
 def _run_libfuzzer(atheris: ModuleType, target: Target, seconds: float, folder: Path) -> None:
-    start, inputs, accepted, told = time.process_time(), 0, 0, 0.0
+    start, inputs, accepted, told = target.seconds(), 0, 0, 0.0
+    # For each block in another process, libFuzzer watches a function that does nothing.
+    stand_ins = defaultdict[object, Any](lambda: atheris.instrument_func(lambda: None))
 
     def read(data: bytes) -> None:
         nonlocal inputs, accepted, told
-        before = time.process_time() - start
+        before = target.seconds() - start
         inputs, accepted = inputs + 1, accepted + target.read(data)
-        if (spent := time.process_time() - start) - before > MAX_INPUT_SECONDS:
+        for block in target.blocks():
+            stand_ins[block]()
+        if (spent := target.seconds() - start) - before > MAX_INPUT_SECONDS:
             raise TimeoutError(f"one input took {spent - before:.0f} seconds")
         if spent >= min(told + 1, seconds):
             told = spent
@@ -99,14 +103,17 @@ def minimise(name: str, folder: Path) -> str:
     coverage = Coverage(
         data_file=None, config_file=False, branch=True, include=[f"*/{each}/*" for each in MEASURED]
     )
+    blocks = list[set[object]]()
     with coverage.collect():
         for number, data in enumerate(inputs):
             coverage.switch_context(str(number))
             target.read(data)
+            blocks.append({*target.blocks()})
     measured, taken, kept = coverage.get_data(), set[object](), list[bytes]()
     for number, data in enumerate(inputs):
         measured.set_query_context(str(number))
-        branches = {(file, arc) for file in measured.measured_files() for arc in measured.arcs(file) or ()}
+        arcs = {(file, arc) for file in measured.measured_files() for arc in measured.arcs(file) or ()}
+        branches = blocks[number] | arcs
         if data in found and not branches <= taken:
             kept.append(data)
         taken |= branches

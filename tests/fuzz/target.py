@@ -5,6 +5,7 @@ import gzip
 import hashlib
 import io
 import tarfile
+import time
 from collections.abc import Callable, Iterable
 from importlib import import_module
 from pathlib import Path
@@ -24,6 +25,7 @@ MODULES: Final = {
     "wire": "invitations call-tokens parcels messages",
     "servers": "http images timestamps job-tokens forges",
     "shares": "shares",
+    "phone": "phone",
     "builds": "evidence provenance uploads",
 }
 """Each in ``targets``, with its targets.  They are loaded late, so that atheris can change their code."""
@@ -44,6 +46,10 @@ class Target(Value, kw_only=False):
     read: Callable[[bytes], bool]
     """Whether the bytes were accepted; False after the documented refusal.  Any exception is a defect."""
     seeds: Callable[[], Iterable[bytes]]
+    blocks: Callable[[], Iterable[object]] = tuple
+    """Those that the last input ran in another process, where Python sees no branches."""
+    seconds: Callable[[], float] = time.process_time
+    """The processor time so far, also of such a process."""
 
 
 class FalseAcceptanceError(AssertionError):

@@ -6,6 +6,7 @@ import pytest
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal_addons.inspect.formats import tar_archive
 from tests.fuzz.target import CORPUS, NAMES, FalseAcceptanceError, load_target, name_of, read_corpus
+from tests.fuzz.targets import phone
 from tests.fuzz.targets.verifier import judge
 from tests.fuzz.thief import Theft, honest_drafts
 from tests.inspect.archives import entry
@@ -58,3 +59,13 @@ def test_the_oracle_notices_a_reader_that_overlooks_a_file(monkeypatch: pytest.M
     monkeypatch.setattr(tar_archive, "add_entry", lambda *_: None)
     with pytest.raises(FalseAcceptanceError):
         load_target("archives").read(b"\2" + entry("package/a.js", "1"))
+
+
+@pytest.mark.slow
+def test_the_oracle_notices_a_page_that_believes_any_signature(monkeypatch: pytest.MonkeyPatch) -> None:
+    forged = next(phone.drafts()).replace(b'"version":"1.0"', b'"version":"6.6"')
+    assert phone.read_answer(forged)
+
+    monkeypatch.setattr(phone, "SCRIPT", f"{phone.SCRIPT}\nhasSigned = async () => true")
+    with pytest.raises(FalseAcceptanceError):
+        phone.read_answer(forged)

@@ -1,0 +1,152 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The approval page's script, in Node, between a hostile coordinator and pia.
+
+An input is a draft as ``thief`` seals it.  Line 3 is the request of pia's link, and the last line the answer,
+in which ``<b3>`` is line 3 in base64.
+"""
+
+import atexit
+import json
+import re
+import time
+import unicodedata
+from base64 import b64encode
+from collections.abc import Iterator
+from functools import cache
+from importlib.resources import files
+from pathlib import Path
+from subprocess import PIPE, Popen
+from typing import Any, Final
+
+from quorumseal.kernel.documents import write_payload
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.record.findings import Finding, read_findings, write_findings
+from quorumseal.record.marks import Mark
+from quorumseal.rules.attachments import SALT_BYTES
+from quorumseal.value import replace
+from quorumseal_addons.pages.phone.page_file import write_page
+from tests.fuzz.target import Target, check_honest
+from tests.fuzz.thief import Theft, Thief
+from tests.stage.authenticators import PAGE
+from tests.stage.documents import DAY, START, approval, need, rejection, request, rule, signer, with_digest
+from tests.stage.office import POLICY, ROOT
+
+_ALARM: Final = Finding(code="script", mark=Mark.ALARM, says="It runs a script", quotes=("node setup.js",))
+_SALT: Final = b"s" * SALT_BYTES
+_QUORUM: Final = (need("engineering", 2), need("product", checks="scan"))
+_POLICY: Final = with_digest(
+    replace(
+        POLICY,
+        root=with_digest(ROOT).digest,
+        expires=START + 100 * 365 * DAY,  # the page reads the clock
+        signers=(
+            *(
+                signer(each, "engineering")
+                for each in ("alice", "bob", "dan/stick", "erin/p256-stick", "rita")
+            ),
+            *(signer(each, "product") for each in ("pia/phone", "quinn/phone")),
+        ),
+        rules=tuple(
+            rule(each, _QUORUM, "engineering") for each in ("release", "revoke", "break-glass", "hold")
+        ),
+        notes=None,
+    )
+)
+_HONEST: Final = {"approval alice", "approval bob", "rejection dan", "approval erin", "approval quinn"}
+_REQUEST_LINE: Final = 3
+
+
+def _write_draft() -> bytes:
+    """alice has signed an alarm, and bob nothing.  What no thief can sign stands there with its signature."""
+    why, found = _SALT + b"Faster.", [_SALT + write_findings(each) for each in ([_ALARM], [])]
+    asked = request("rita", _POLICY, START, notes={"reason": digest_of(why)})
+    lines = [write_payload(ROOT), write_payload(_POLICY), why, write_payload(asked), *found]
+    for name, findings in zip(("alice", "bob"), found, strict=True):
+        notes = {"findings": digest_of(findings), "reason": digest_of(why)}
+        lines.append(approval(name, asked, START, "engineering", notes=notes).payload)
+    for number, line in enumerate([*lines]):
+        lines = [each.replace(digest_of(line).encode(), b"<d%d>" % number) for each in lines]
+    by_devices = (
+        rejection("dan/stick", asked, START, "engineering"),
+        approval("erin/p256-stick", asked, START, "engineering"),
+        approval("quinn/phone", asked, START, "product"),
+    )
+    answer = (
+        '{"root":"<b0>","policy":"<b1>","request":<e3 rita>,"decisions":[<e6 alice>,<e7 bob>,DEVICES],'
+        '"attachments":{"<d2>":"<b2>","<d4>":"<b4>","<d5>":"<b5>"},"state":"open",'
+        '"until":"2027-01-05T09:00:00.000Z","ratifies":false,"missing":1,"awaits":["pia"]}'
+    )
+    devices = ",".join(json.dumps(each.to_json(), separators=(",", ":")) for each in by_devices)
+    return b"\n".join([*lines, answer.replace("DEVICES", devices).encode()])
+
+
+_DRAFT: Final = _write_draft()
+_OWNERS: Final = Thief(Theft.EVERYTHING)
+_TRUE_LINES: Final = _OWNERS.seal(_DRAFT)
+_last: Final[dict[str, Any]] = {"blocks": (), "seconds": 0}
+"""What Node has last answered."""
+SCRIPT = re.findall(r'(?s)<script type="module">(.*)</script>', write_page("https://acme.example").decode())[
+    0
+]
+
+
+@cache
+def _start(script: str) -> Popen[str]:
+    node = files("playwright") / "driver/node"  # the tests' own, so that nobody needs another
+    words = [str(node), str(Path(__file__).with_suffix(".mjs")), PAGE]
+    page = Popen(words, stdin=PIPE, stdout=PIPE, encoding="utf-8")
+    atexit.register(page.communicate)
+    print(json.dumps(script), file=page.stdin)
+    return page
+
+
+def _look(lines: list[bytes]) -> Any:
+    def fill(mark: re.Match[bytes]) -> bytes:
+        return b64encode(lines[int(mark[1])] if int(mark[1]) < len(lines) else b"")
+
+    answer, page = b64encode(re.sub(rb"<b(\d)>", fill, lines[-1])).decode(), _start(SCRIPT)
+    asked = {"digest": digest_of(lines[_REQUEST_LINE]), "name": "pia", "answer": answer}
+    print(json.dumps(asked), file=page.stdin, flush=True)
+    _last.update(json.loads(page.stdout.readline() if page.stdout else ""))
+    return _last["seen"]
+
+
+def read_answer(data: bytes) -> bool:
+    _last["blocks"] = ()
+    theft = Theft(sum(data[:1]) % len(Theft))
+    lines = Thief(theft, frozenset(_OWNERS.signed)).seal(data[1:])
+    if len(lines) <= _REQUEST_LINE or (seen := _look(lines)) is None:
+        return False
+    if seen["policy"] != _POLICY.digest:  # whoever made that link can have the page draw any organisation
+        return "error" not in seen
+    assert "error" not in seen, seen["error"]  # pia could not even reject
+    read_findings(seen["signs"].encode())
+    drawn = "".join(seen["drawn"])
+    offers = [each for each in seen["buttons"] if not each.startswith(("Reject", "Veto"))]
+    check_honest(not any(unicodedata.category(each).startswith("C") for each in drawn), ascii(drawn))
+    if theft is not Theft.EVERYTHING:
+        check_honest(
+            set(seen["decisions"]) <= _HONEST | ({"rejection bob"} if theft.has(b"bob") else set()), seen
+        )
+        is_true_request = lines[_REQUEST_LINE] == _TRUE_LINES[_REQUEST_LINE]
+        check_honest(is_true_request or theft.has(b"rita") or not offers, seen)
+        if "approval alice" in seen["decisions"] and offers:
+            check_honest(_ALARM.says in drawn and offers == ["Approve anyway…"], seen)
+    return True
+
+
+def drafts() -> Iterator[bytes]:
+    """After any change of the request, the devices' decisions are false, and nothing is offered."""
+    without_devices = re.sub(rb'(<e7 bob>),.*?(],"attachments)', rb"\1\2", _DRAFT)
+    for theft in Theft.NOTHING, Theft.ALL_BUT_A_QUORUM:
+        yield from (bytes([theft]) + each for each in (without_devices, _DRAFT))
+    before, _, after = without_devices.rpartition(b'"action":"release"')
+    for action in b"release", b"revoke", b"break-glass", b"hold":
+        yield b'%c%b"action":"%b"%b' % (Theft.EVERYTHING, before, action, after)
+
+
+TARGETS: Final = {
+    "phone": Target(
+        read_answer, drafts, lambda: _last["blocks"], lambda: time.process_time() + _last["seconds"]
+    )
+}
