@@ -8,6 +8,7 @@ from contextlib import suppress
 
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.cli.table import FOLDERS_BESIDE
+from quorumseal.proofs.strict_json.values import check_artifact_name
 from quorumseal.terminal.foreign_text import as_word
 
 
@@ -45,7 +46,7 @@ def _replace_folder(folder: str, files: dict[str, bytes]) -> None:
 
 def _write_for_all(folder: str, name: str, data: bytes) -> None:
     """A service's umask keeps its files secret, and these are for all to read."""
-    *between, last = name.split("/")
+    *between, last = check_artifact_name(name).split("/")  # a backup may have been changed
     for part in ("", *between):
         folder = os.path.join(folder, part)
         os.makedirs(folder, exist_ok=True)

@@ -15,7 +15,7 @@ from quorumseal.artifacts.beside import write_beside
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
-from quorumseal.refusal import Refusal
+from quorumseal.refusal import FormatError, Refusal
 from quorumseal.rules.cases import Case
 from quorumseal.seams.releases import ReleaseOutlet
 from quorumseal.value import replace
@@ -124,6 +124,12 @@ def test_a_place_that_is_emptied_gets_the_files_back(site: Site) -> None:
     with closing(site.publisher):
         site.publisher.start()
         eventually(lambda: site.folders() == {"widget@1.0.signatures"})
+
+
+def test_a_name_from_a_changed_backup_writes_nothing_elsewhere(tmp_path: Path) -> None:
+    with pytest.raises(FormatError):
+        write_beside(str(tmp_path), "widget@1.0", [("signatures/../../planted", b"a key")])
+    assert not [*tmp_path.iterdir()]
 
 
 def test_a_link_in_a_folders_place_is_replaced_and_not_followed(tmp_path: Path) -> None:
