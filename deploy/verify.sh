@@ -33,6 +33,9 @@ fetch_patiently() { # the publisher may need some seconds more than the gate tha
 
 [[ $WAIT =~ ^[0-9]{1,5}$ ]] || stop 2 "wait is a number of minutes."
 
+# Otherwise a publisher could serve a status from before a revocation, or from before somebody left.
+grep -Eq '"status_required" *: *true' "$pinned/trust.json" || stop 2 'trust.json must say "status_required": true.'
+
 program=quorumseal-verify-$(uname -sm | tr '[:upper:] ' '[:lower:]-' | sed 's/x86_64/amd64/; s/aarch64/arm64/')
 [ -f "$pinned/$program" ] || stop 2 "This runner needs $program, which scripts/build-action did not build."
 sum=$(if command -v sha256sum >/dev/null; then sha256sum; else shasum -a 256; fi <"$pinned/$program")

@@ -12,6 +12,7 @@ from typing import NamedTuple
 import pytest
 
 from quorumseal.kernel.documents import read_file, write_file
+from quorumseal.kernel.trust import Trust, read_trust
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.value import replace
 from tests.forges.stage.runner import (
@@ -32,8 +33,14 @@ from tests.verifier_go.programs import run
 
 pytestmark = pytest.mark.slow
 REFUSED = 3
-OTHER_TRUST = (ROOT / "docs" / "examples" / "trust.json").read_bytes()
 EXAMPLES = ROOT / "docs" / "examples" / "ci"
+
+
+def demanding(trust: Trust) -> bytes:
+    return write_file(replace(trust, status_required=True))
+
+
+OTHER_TRUST = demanding(read_trust((ROOT / "docs" / "examples" / "trust.json").read_bytes()))
 
 
 class Published(NamedTuple):
@@ -90,7 +97,7 @@ def release(action: str = "release", *, is_revoked: bool = False, is_short: bool
         office.release(action="revoke")
     bundle = read_file(office.bundle(asked), Bundle)
     bundle = replace(bundle, entries=(*bundle.entries[:2], bundle.entries[-1])) if is_short else bundle
-    return Published(write_file(bundle), office.status_file(), write_file(office.trust))
+    return Published(write_file(bundle), office.status_file(), demanding(office.trust))
 
 
 def test_an_approved_release_passes_and_the_summary_says_who_approved(site: Site, machine: Machine) -> None:
@@ -178,12 +185,19 @@ def test_the_action_believes_no_trust_file_but_its_own(site: Site, machine: Mach
     assert ran.returncode == REFUSED, ran.stdout + ran.stderr
 
 
+def test_the_action_takes_no_trust_file_by_which_an_old_status_would_do(site: Site, machine: Machine) -> None:
+    site.put(release())
+    (machine.action / "trust.json").write_bytes(release().trust.replace(b"true", b"false"))
+    ran = machine.run_action(product="widget", published=f"{site.address}/published")
+    assert (ran.returncode, '"status_required": true' in ran.stdout) == (2, True), ran.stdout
+
+
 def test_the_action_refuses_a_drill_whatever_its_bundles_notes_say(site: Site, machine: Machine) -> None:
     office = recent_office(notes=replace(TERMS, drill=True).to_json())
     bundle = read_file(office.bundle(office.release()), Bundle)
     bundle = replace(bundle, notes={"policy": {"payload": "e30="}})
     site.put(Published(write_file(bundle), office.status_file(), b""))
-    (machine.action / "trust.json").write_bytes(write_file(office.trust))
+    (machine.action / "trust.json").write_bytes(demanding(office.trust))
     ran = machine.run_action(product="widget", published=f"{site.address}/published")
     assert (ran.returncode, "widget 1.0 is a drill" in ran.stdout) == (REFUSED, True), ran.stdout
 
