@@ -6,9 +6,11 @@ This finds a page that was changed for all, and none that is shown to one person
 
 import secrets
 import threading
+from contextlib import suppress
 from typing import Final
 
 from quorumseal.cli.refusals import ExplainedError
+from quorumseal.refusal import Refusal
 from quorumseal.seams.host import Host, reporting
 from quorumseal.terminal.words import names_text
 
@@ -32,7 +34,7 @@ def serve(host: Host, stop: threading.Event) -> None:
 def compare_pages(host: Host) -> bool:
     """Report each page that is not ours; return whether there are pages, and all are ours."""
     people: dict[str, list[str]] = {}
-    with host.log() as (state, _):
+    with suppress(Refusal), host.log() as (state, _):  # the agent itself says why it has no log
         for signer in state.policy.signers:
             for page in {key.application or "" for key in signer.keys if key.is_passkey}:
                 people.setdefault(page, []).append(signer.name)

@@ -9,6 +9,7 @@ import pytest
 
 from quorumseal.cli.main import main
 from quorumseal.cli.refusals import ExplainedError
+from quorumseal.refusal import require
 from quorumseal.value import replace
 from quorumseal_addons.pages.phone.comparison import compare_pages
 from quorumseal_addons.pages.phone.page_file import write_page
@@ -57,6 +58,12 @@ def test_agents_compare_the_hosted_page_byte_by_byte(answer: list[bytes], says: 
     assert [each.startswith(f"approval page for pia: {origin} {says}") for each in agent.troubles] == [
         True
     ] * bool(says)
+
+
+def test_a_coordinator_that_is_away_is_no_failure_of_the_page() -> None:
+    agent: Any = Agent("https://approve.acme.example")
+    agent.log = lambda: require(False, "coordinator.unreachable")
+    assert (compare_pages(agent), agent.troubles) == (False, [])
 
 
 @pytest.mark.parametrize(
