@@ -72,6 +72,7 @@ def configure_logging(line_format: LineFormat) -> None:
     handler = logging.StreamHandler(sys.stderr)
     handler.setFormatter(JsonFormatter() if line_format is LineFormat.JSON else TextFormatter())
     logging.basicConfig(level=logging.INFO, handlers=[handler])
+    logging.getLogger("alembic").setLevel(logging.WARNING)
     logging.captureWarnings(True)
     os.environ.setdefault("GRPC_VERBOSITY", "NONE")  # its core writes lines of its own, past every handler
     threading.excepthook = _log_thread_end

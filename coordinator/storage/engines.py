@@ -123,7 +123,7 @@ class Engines:
         with suppress(SQLAlchemyError), self._reads.begin() as connection:
             if (session := read_lock_holder(connection)) is not None:
                 return CannotWriteError(str(session), f"End it: SELECT pg_terminate_backend({session.pid})")
-        return CannotWriteError("another session has locked the log")
+        return CannotWriteError("another session has locked the log", "Wait for it: it may be a pg_dump.")
 
 
 def read_url(database: str) -> URL:

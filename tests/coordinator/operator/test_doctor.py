@@ -48,6 +48,12 @@ def test_each_fault_is_named_once(mishap: Callable[[], object], says: str) -> No
     assert sum(says in each for each in complaints(ends=3)) == 1
 
 
+def test_the_last_line_starts_no_coordinator_that_would_be_refused() -> None:
+    set_up()
+    (FOLDER / "coordinator.db").unlink()
+    assert "coordinator restore FILE" in type_in("doctor", ends=3).out.splitlines()[-1]
+
+
 def test_another_program_on_its_port_is_named() -> None:
     with socket.create_server(("127.0.0.1", port_of(set_up().listen))):
         assert "Address already in use" in complaints(ends=3)[0]
