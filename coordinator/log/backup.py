@@ -80,6 +80,13 @@ def restore_backup(database: str, file: Path, organisation: str) -> tuple[Head |
     return head, schema and f"schema {schema} of the database"
 
 
+def abandon_database(database: str) -> None:
+    """Let a standby that still names it wait for the witnesses, who will know more.  It may be lost."""
+    if file_of(database) is None:
+        with suppress(ExplainedError), closing(Engines(database)) as engines, engines.writing() as connection:
+            forget_location(connection)
+
+
 def examine_backup(file: Path, organisation: str | None) -> tuple[str, Head | None]:
     """Return whose backup this is, and the head of its log.  The file itself is not touched."""
     with _temporary_file() as copy:
@@ -174,9 +181,8 @@ def _draft(file: Path) -> Iterator[Path]:
                 Path(f"{draft}{suffix}").unlink(missing_ok=True)
     except (OSError, sqlite3.OperationalError) as error:
         reason = error.strerror if isinstance(error, OSError) else error
-        raise _unusable(
-            f"nothing can be written to {file.parent}: {reason}", "See that the folder exists and has room."
-        ) from None
+        next_step = "See that the folder exists, has room, and may be written in."
+        raise _unusable(f"nothing can be written to {file.parent}: {reason}", next_step) from None
 
 
 def _damaged(file: Path, said: str) -> ExplainedError:

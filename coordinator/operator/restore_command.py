@@ -9,7 +9,8 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-from coordinator.log.rewind_detector import find_rewind, vouch_at_mark
+from coordinator.log.backup import abandon_database
+from coordinator.log.rewind_detector import find_rewind
 from coordinator.operator.invitations import direct_members, draw_invitations
 from coordinator.operator.log_changes import make_log_key, propose_log
 from coordinator.operator.new_folder import (
@@ -31,7 +32,7 @@ from coordinator.server.settings import (
     in_folder,
     read_settings,
 )
-from coordinator.storage.engines import address_of, file_of
+from coordinator.storage.engines import address_of
 from coordinator.storage.storage import Storage
 from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.governance.words import fingerprint, root_text
@@ -81,7 +82,7 @@ def run(arguments: Namespace) -> int:
             raise ExplainedError(
                 "usage.settings",
                 f"{as_word(str(folder.path))} has no settings, and no key for the log",
-                "Put your copy of the folder back. If its keys are lost for good:",
+                "Put your copy of its settings and keys back. If those are lost for good:",
                 command=f"quorumseal coordinator restore {named} --new-log --address HOST",
             )
     return Exit.DONE
@@ -109,12 +110,9 @@ def _restore_in_place(
     settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bool = True
 ) -> Restored:
     restored = restore(settings, files, has_key=has_key)
-    former = read_settings(settings.folder).database
-    if settings.database != former:
-        if file_of(former) is not None:
-            with closing(Storage(settings.database, settings.organisation)) as storage:
-                vouch_at_mark(storage, settings.high_water_mark)
+    if settings.database != (former := read_settings(settings.folder).database):
         change_setting(settings.folder, "database", settings.database)
+        abandon_database(former)
     return restored
 
 

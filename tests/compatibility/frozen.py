@@ -16,6 +16,7 @@ from coordinator.process.server_certificate import make_self_signed
 from quorumseal.keys.key_files import write_key_file
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
 from quorumseal.wire.invitations import SERVER_NAME
+from tests.stage.console import vouch_for
 from tests.stage.team import OPERATOR, Team
 
 FROZEN: Final = sorted(Path(__file__).parent.glob("[0-9]*"))
@@ -41,6 +42,7 @@ def thaw(frozen: Path, team: Team) -> tuple[Path, Path]:
     """Return a copy of the coordinator's folder and of carol's home, with keys, and the team's address."""
     folder = shutil.copytree(frozen / "coordinator", team.machine(OPERATOR) / "quorumseal-coordinator")
     home = shutil.copytree(frozen / "home", team.machine("carol") / ".quorumseal")
+    vouch_for(folder / "coordinator.db")
     write_test_key(folder / "log.key", "log")
     write_agent_keys(home, "carol")
     tls = make_self_signed([SERVER_NAME])

@@ -2,13 +2,15 @@
 """An operator's commands in this process, where a story of real processes would only be slower."""
 
 import shlex
-from contextlib import redirect_stderr, redirect_stdout
+from contextlib import closing, redirect_stderr, redirect_stdout
 from datetime import UTC, datetime
 from io import StringIO
 from pathlib import Path
 from typing import Final
 
 from coordinator.server.settings import CoordinatorSettings, Folder, read_settings
+from coordinator.storage.engines import Engines
+from coordinator.storage.location import remember_location
 from quorumseal.cli.main import main
 from quorumseal.keys.key_files import write_key_file
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
@@ -69,3 +71,9 @@ def set_up_founded(options: str = "") -> Office:
     write_key_file(str(FOLDER / "log.key"), key, None)
     type_in(f"coordinator restore {copy_log(office, 'first.parcel')}")
     return office
+
+
+def vouch_for(database: Path) -> None:
+    """Spare a copied file of any version the wait for its witnesses."""
+    with closing(Engines(str(database))) as engines, engines.writing() as connection:
+        remember_location(connection)

@@ -116,13 +116,25 @@ def test_a_restored_database_without_its_mark_waits_while_a_witness_may_know_mor
     assert not desk.writer.obstacles()
 
 
-@pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
-def test_a_restored_file_that_reaches_the_mark_waits_for_nobody(desk: Desk, tmp_path: Path) -> None:
+def test_it_waits_for_the_last_witness_who_may_know_of_a_veto_whatever_their_threshold(desk: Desk) -> None:
+    desk.change(log=witnessed_log(threshold=2))
+    set_back(desk, loses_mark=True)
+    for name in ("alice", "bob"):
+        desk.writer.hear(f"acme/{name}", ORIGIN, 2)
+    with refuses("log.restored", "carol"):
+        desk.ask(version="2.0")
+
+
+def test_a_mark_that_was_put_back_with_its_database_vouches_for_nothing(desk: Desk, tmp_path: Path) -> None:
     write_backup(desk.database, tmp_path / "backup", "acme")
+    copy = desk.mark.read_bytes()
+    desk.release()
     desk.stop()
     restore(desk, tmp_path / "backup")
+    desk.mark.write_bytes(copy)
     desk.restart()
-    desk.release()
+    with refuses("log.restored"):
+        desk.ask(version="2.0")
 
 
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)

@@ -83,6 +83,7 @@ def test_a_log_moves_to_postgresql_where_a_copy_of_the_folder_stands_by(
     team.serve("standby")
     assert "It stands by" in team.run("standby", "doctor").text
     serving.kill()
+    team.run("bob", "list")  # a database that has moved waits for its witnesses
     team.release("1.0", approvers="bob")
     assert team.state("1.0") == "published"
 

@@ -9,7 +9,9 @@ from pathlib import Path
 import pytest
 
 from coordinator.log.high_water_mark import HighWaterMark
+from coordinator.log.rewind_detector import find_rewind
 from coordinator.server.coordinator import running
+from coordinator.storage.storage import Storage
 from quorumseal.cli.refusals import ExplainedError
 from tests.stage.console import (
     FOLDER,
@@ -86,16 +88,6 @@ def test_a_backup_behind_the_high_water_mark_needs_an_agents_copy(database_url: 
 
 
 @pytest.mark.slow
-def test_the_mark_vouches_for_a_move_from_a_file_but_not_where_a_standby_may_have_written(
-    postgresql_url: str,
-) -> None:
-    HighWaterMark(FOLDER / "high-water-mark").raise_to(set_up_founded().state.checkpoint)
-    type_in("coordinator backup monday")
-    assert not type_in(f"coordinator restore monday --database {postgresql_url} --json").json["waits"]
-    assert type_in("coordinator restore monday --json").json["waits"]
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize("file", ["backup", "first.parcel"])
 def test_a_log_moves_to_postgresql_and_back_and_the_settings_follow(file: str, postgresql_url: str) -> None:
     size = set_up_founded().state.size
@@ -105,6 +97,15 @@ def test_a_log_moves_to_postgresql_and_back_and_the_settings_follow(file: str, p
     type_in("coordinator backup back")
     type_in("coordinator restore back --database again.db")
     assert (settings().database, entries()) == (str(Path("again.db").absolute()), size)
+
+
+@pytest.mark.slow
+def test_a_standby_does_not_go_on_with_the_database_from_before_a_move(postgresql_url: str) -> None:
+    set_up_founded(f"--database {postgresql_url}")
+    with closing(Storage(postgresql_url, "acme")) as former:
+        assert find_rewind(former, None) is None
+        type_in("coordinator restore first.parcel --database new.db")
+        assert "restored or moved" in str(find_rewind(former, None))
 
 
 def test_a_missing_driver_is_added_the_way_the_program_was_installed(monkeypatch: pytest.MonkeyPatch) -> None:

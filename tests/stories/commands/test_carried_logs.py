@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 
+from tests.stage.console import FOLDER, vouch_for
 from tests.stage.team import OPERATOR, Team
 
 pytestmark = pytest.mark.slow
@@ -41,7 +42,7 @@ def test_an_approval_and_an_audit_need_only_files(team: Team) -> None:
 def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replaced(team: Team) -> None:
     team.found().release("1.0")
     team.stop()
-    shutil.copytree(team.machine(OPERATOR), team.folder / "twin")
+    vouch_for(shutil.copytree(team.machine(OPERATOR), team.folder / "twin") / FOLDER / "coordinator.db")
     team.serve()
     team.run("alice", f"start widget@1.1 {team.build('1.1')} --yes")
     honest = carry_log(team, "alice", "consumer")
