@@ -22,7 +22,7 @@ _MAX_SETTINGS_BYTES: Final = 1 << 20
 def reading_settings(file: Path, table: str | None = None) -> Iterator[Fields]:
     """Yield the settings before the first table, or those of one table; refuse any that nobody has read."""
     whole = read_all_settings(file)
-    own = {name: value for name, value in whole.items() if not isinstance(value, dict)}
+    own: JsonValue = {name: value for name, value in whole.items() if not isinstance(value, dict)}
     try:
         fields = Fields(own) if table is None else Fields(whole.get(table, {}), table)
         yield fields
