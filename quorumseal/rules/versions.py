@@ -64,7 +64,7 @@ def _check_revocation(request: Request, released: Sequence[Case], state: LogStat
     # After a loss, there may be releases whose entries nobody has.
     require(bool(released) or state.first > 0, "release.unknown", release=release)
     known = {each.digest.sha256 for case in released for each in case.request.artifacts}
-    require(not released or hashes <= known, "request.foreign_bytes", release=release)
+    require(hashes <= known, "request.foreign_bytes", release=release)
 
     lifted = {commit for case in released for commit in case.request.lifts}
     unlifted = (each for each in revocations_of(state, history, request.product) if each.commit not in lifted)

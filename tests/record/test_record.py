@@ -112,9 +112,9 @@ STORIES = [
     ("no request hides that", then(steal_from_dan, asked()), "revoked", "decide alice bob carol"),
     ("approved again", then(steal_from_dan, released()), "published", ""),
     ("dropped by a new log", then(released(), forget), "revoked", f"ask-again {PEOPLE}"),
-    ("a lost release is revoked", then(forget, released("revoke")), "revoked", ""),
-    ("a lost release is held", then(forget, released("hold")), "held", ""),
-    ("and was held", then(forget, released("hold"), later(3)), "expired", ""),
+    ("a lost release is revoked", then(forget, released("revoke", artifacts=())), "revoked", ""),
+    ("a lost release is held", then(forget, released("hold", artifacts=())), "held", ""),
+    ("and was held", then(forget, released("hold", artifacts=()), later(3)), "expired", ""),
 ]
 
 

@@ -98,10 +98,12 @@ def test_a_request_that_lifts_a_hold_outlives_it() -> None:
     assert asks(office, lifts=lifts) == "request.already_approved"
 
 
-def test_after_a_loss_a_release_whose_entries_are_gone_can_be_revoked() -> None:
+def test_after_a_loss_a_release_whose_entries_are_gone_is_revoked_by_its_version_alone() -> None:
+    """With a thousand invented hashes in each, 95 revocations filled the status file for good."""
     office = Office()
     office.change(log=witnessed_log(origin="log.acme.example/2"))
-    assert asks(office, action="revoke") == OK
+    assert asks(office, action="revoke") == "request.foreign_bytes"
+    assert asks(office, action="revoke", artifacts=()) == OK
 
 
 def test_a_release_that_no_witness_saw_in_time_is_asked_for_again() -> None:
