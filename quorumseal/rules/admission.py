@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Which statements the coordinator takes.  It refuses by this, agents predict by it, the audit compares.
 
-Every limit is one key's or one signer's own, so nobody can use up another's.
+What one member can use up is their own, so nobody can keep another from asking or deciding.
 """
 
 from datetime import datetime, timedelta

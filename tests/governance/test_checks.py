@@ -113,6 +113,14 @@ def test_a_new_log_inherits_exactly_what_this_replica_knows() -> None:
         )
 
 
+def test_a_new_log_has_no_policy_in_its_history_that_this_replica_lacks() -> None:
+    """Witnesses follow such a log (W5), and verifiers would believe a release under that policy."""
+    office = GovernedOffice()
+    honest = log_change(office, "acme/2")
+    hostile = with_policy(honest, history=(*honest.policy.history, FIRST_HEAD))
+    assert answer(check_change, hostile, office.memory, at=office.now) == "proposal.unsafe"
+
+
 @pytest.mark.parametrize("days", [0, 400])
 @pytest.mark.parametrize("origin", ["acme/1", "acme/2"])
 def test_a_coordinator_may_propose_another_log_or_key_also_after_the_policy_has_ended(

@@ -56,7 +56,7 @@ def test_the_last_line_starts_no_coordinator_that_would_be_refused() -> None:
 
 def test_another_program_on_its_port_is_named() -> None:
     with socket.create_server(("127.0.0.1", port_of(set_up().listen))):
-        assert "Address already in use" in complaints(ends=3)[0]
+        assert "Address already in use" in complaints(ends=3)[-2]
 
 
 @pytest.mark.slow
