@@ -14,17 +14,15 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import uuid
 from contextlib import chdir, redirect_stdout
 from pathlib import Path
 from typing import Final
 from unittest.mock import patch
 
-import psycopg
-
 from quorumseal.cli.main import main as run_command
 from quorumseal.version import VERSION
 from tests.compatibility.frozen import write_agent_keys, write_test_key
+from tests.stage.postgresql import empty_database
 from tests.stage.team import OPERATOR, THREE, Team, gather
 
 _PROJECT: Final = Path(__file__).parents[1]
@@ -98,16 +96,10 @@ def _release(team: Team) -> None:
 
 
 def _dump(team: Team, server: str) -> str:
-    name = f"quorumseal_{uuid.uuid4().hex}"
-    url = f"{server.rpartition('/')[0]}/{name}"
-    with psycopg.connect(server, autocommit=True) as admin:
-        admin.execute(f"CREATE DATABASE {name}")
-        try:
-            team.run(OPERATOR, "coordinator backup move.backup")
-            team.run(OPERATOR, f"coordinator restore move.backup --database {url}")
-            dump = subprocess.check_output(["pg_dump", "--inserts", "--no-owner", url], text=True)
-        finally:
-            admin.execute(f"DROP DATABASE {name} WITH (FORCE)")
+    with empty_database(server) as url:
+        team.run(OPERATOR, "coordinator backup move.backup")
+        team.run(OPERATOR, f"coordinator restore move.backup --database {url}")
+        dump = subprocess.check_output(["pg_dump", "--inserts", "--no-owner", url], text=True)
     # Without what only psql reads, or only some versions of the server.
     return re.sub(r"(?m)^(--.*|\\.*|SET .*|)\n", "", dump)
 

@@ -3,13 +3,13 @@
 
 import os
 import signal
-import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
 
+from tests.stage.postgresql import empty_database
 from tests.stage.team import Team, gather
 from tests.stage.vault import Vault, running_vault
 
@@ -47,13 +47,8 @@ def postgresql_url() -> Iterator[str]:
     server = os.environ.get("QUORUMSEAL_TEST_POSTGRESQL")
     if server is None:
         pytest.skip("PostgreSQL, for want of a server in QUORUMSEAL_TEST_POSTGRESQL")
-    import psycopg
-
-    name = f"quorumseal_{uuid.uuid4().hex}"
-    with psycopg.connect(server, autocommit=True) as admin:
-        admin.execute(f"CREATE DATABASE {name}")
-        yield f"{server.rpartition('/')[0]}/{name}"
-        admin.execute(f"DROP DATABASE {name} WITH (FORCE)")
+    with empty_database(server) as url:
+        yield url
 
 
 @pytest.fixture(params=["sqlite", pytest.param("postgresql", marks=pytest.mark.slow)])

@@ -15,7 +15,7 @@ ROOT = Path(__file__).resolve().parents[1]
 MEASUREMENTS = {  # its options, the programs that it needs, and words of its last line
     "__main__": ("--smallest", "go cosign openssl", "Go"),
     "age": ("--smallest", "", "(aim 100)"),
-    "clouds": ("--help", "", "changes nothing"),  # a whole run needs the clouds' libraries
+    "clouds": ("--help", "", "already"),  # a whole run needs the clouds' libraries
     "compare": ("--smallest", "gzip", "(aim 128)"),
     "diffs": ("--only debug", "npm diff", "1 of 1 pairs agree"),
     "gate": ("", "", "processor seconds for each job"),

@@ -161,7 +161,6 @@ def try_key(source: str) -> str:
 def main(folder: Path) -> int:
     parser = ArgumentParser(description=__doc__)
     parser.add_argument("--libraries", type=Path, metavar="DIR", help="where they are installed already")
-    parser.add_argument("--deep", action="store_true", help="changes nothing")
     if (libraries := parser.parse_args().libraries) is None:
         install = ["pip", "install", "--quiet", "--target", str(libraries := folder / "libraries")]
         subprocess.run(

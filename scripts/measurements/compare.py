@@ -4,7 +4,7 @@
 Processor time is that of the command with all its children.  Memory is given twice: the peak of the largest
 process, as the kernel counts it; and the largest sum of the resident sizes of those alive together, in
 which a shared page counts in each.  That is sampled from /proc in a run of its own, and may miss a moment.
-One file in a hundred differs.  ``--deep`` takes five turns; ``--smallest`` only shows that this runs.
+One file in a hundred differs.
 """
 
 import gzip
@@ -13,6 +13,7 @@ import subprocess
 import sys
 import sysconfig
 import time
+from argparse import ArgumentParser
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from itertools import count, cycle
@@ -88,7 +89,12 @@ def _family_kib(pid: str) -> int:
     return 0
 
 
-def main(*, packed_bytes: int, turns: int) -> None:
+def main() -> None:
+    parser = ArgumentParser(prog="scripts/measure compare", description=__doc__)
+    parser.add_argument("--deep", action="store_true", help="take five turns")
+    parser.add_argument("--smallest", action="store_true", help="only show that it runs")
+    given = parser.parse_args()
+    packed_bytes, turns = 100_000 if given.smallest else 50_000_000, 5 if given.deep else 1
     kinds: dict[str, Callable[[], Files]] = {"words": _words, "Python": _python, "binary": _binary}
     commands = {"compare": _COMPARE, "--diff": (*_COMPARE, "--diff")}
     for kind, files in kinds.items():
@@ -107,7 +113,4 @@ def main(*, packed_bytes: int, turns: int) -> None:
 
 
 if __name__ == "__main__":
-    main(
-        packed_bytes=100_000 if "--smallest" in sys.argv else 50_000_000,
-        turns=5 if "--deep" in sys.argv else 1,
-    )
+    main()

@@ -72,7 +72,8 @@ def _judge(pair: Pair, folder: Path, downloads: Path) -> tuple[Counter[str], lis
     """Return how many files were checked in which way, and each disagreement."""
     packages = []
     for side, version in pair.versions.items():
-        if (package := fetch_package(pair, side, downloads)) is None:
+        kept = downloads / f"{pair.kind}-{pair.name.replace('/', '-')}" / side
+        if (package := fetch_package(pair.kind, pair.name, version, kept)) is None:
             return Counter(), [f"{version} could not be fetched"]
         install(pair, package, folder / side)
         packages.append(package)
@@ -98,7 +99,7 @@ def _judge(pair: Pair, folder: Path, downloads: Path) -> tuple[Counter[str], lis
 
 def _run_compare(packages: list[Path]) -> dict[str, ShownFile]:
     words = [str(Path(sys.executable).with_name("quorumseal")), "compare", *map(str, packages)]
-    ended = subprocess.run([*words, "--diff", "--json"], stdout=subprocess.PIPE, check=False)  # 1: an alarm
+    ended = subprocess.run([*words, "--diff", "--json"], stdout=subprocess.PIPE, check=False)  # 3: an alarm
     files: list[ShownFile] = json.loads(ended.stdout)["diff"]["files"]
     return {_DATA_OF_WHEEL.sub("", each["name"]): each for each in files}
 

@@ -2,7 +2,7 @@
 """Measure `quorumseal gate` as a process, between a real coordinator and the stand-in of GitHub.
 
 It prints what the gate answers in each case, how soon after the last approval, and its processor time.
-The aims are those of format 0: its usual best delay, and its processor time at the size of --deep.
+The aims are those of 0.1.0: its usual best delay, and its processor time at the size of --deep.
 """
 
 import argparse
@@ -14,6 +14,7 @@ from statistics import median
 from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
+from scripts.expectations import wait_until
 from scripts.measurements.costs import beside
 from tests.forges.stage.github import GitHubDouble, Run, make_app_key, served
 from tests.forges.stage.story import add_gate_settings, build, states
@@ -36,7 +37,6 @@ quorum = {{ engineering = 2 }}
 {people}
 """
 _APPROVERS: Final = ("bob", "carol", "dan", "erin")
-_MAX_WAIT_SECONDS: Final = 90
 
 
 class Figures(NamedTuple):
@@ -64,8 +64,7 @@ def measure_gate(team: Team, releases: int, seats: int, **environment: str) -> F
             team.environment, team.forks = environment, False  # its start counts, too
             gate = team.spawn("gate", "gate --json", stdout=log, stderr=log)
             team.environment = {}
-        for run in github.runs.values():
-            _wait_for(run.notes)
+        wait_until("the gate has seen each job", lambda: all(run.notes for run in github.runs.values()))
         delays = [_approve(team, approvers, run) for run in honest]
         github.tags["v2.0"] = "bad0" * 10
         _approve(team, approvers, moved)
@@ -89,16 +88,8 @@ def _approve(team: Team, approvers: Sequence[str], run: Run) -> float:
     for name in approvers:
         team.run(name, f"approve widget@{run.branch[1:]} {files} --yes --despite new-job --why Read.")
     approved_at = time.monotonic()
-    _wait_for(run.answers)
+    wait_until("the gate answers", lambda: run.answers)
     return max(run.answered_at - approved_at, 0)
-
-
-def _wait_for(filled: Sequence[object]) -> None:
-    end = time.monotonic() + _MAX_WAIT_SECONDS
-    while not filled:
-        if time.monotonic() > end:
-            raise TimeoutError("the gate says nothing")
-        time.sleep(0.02)
 
 
 def main() -> None:

@@ -17,6 +17,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from urllib.parse import urlencode
 
+from scripts.expectations import expect
 from tests.forges.stage.keyless import found_with_job, run_job
 from tests.stage.issuer import Issuer
 from tests.stage.team import THREE, Team, free_address, gather
@@ -25,7 +26,7 @@ _PACKAGE = "oidc-provider@9.16.1"
 
 
 def main() -> None:
-    ArgumentParser(prog="scripts/measure jobs", epilog=__doc__).parse_known_args()
+    ArgumentParser(prog="scripts/measure jobs", epilog=__doc__).parse_args()
     with TemporaryDirectory() as scratch:
         folder = Path(scratch)
         install = ["npm", "install", "--silent", "--ignore-scripts", "--prefix", scratch, _PACKAGE]
@@ -71,28 +72,20 @@ def _release(team: Team, issuer: Issuer, other: Issuer) -> None:
         ("a branch's token", partial(mint, ref=branch, ref_path=branch), "token's ref"),
         ("a token for other files", lambda audience: mint(audience[:-8] + "0" * 8), "for other files"),
     ):
-        _expect(f"{issuer.forge}: {title} is refused", holds=says in job(hostile).text)
+        expect(f"{issuer.forge}: {title} is refused", says in job(hostile).text)
     began = time.monotonic()
-    _expect(f"{issuer.forge}: the job asks, twice", holds=job(mint).exit == job(mint).exit == 0)
+    expect(f"{issuer.forge}: the job asks, twice", job(mint).exit == job(mint).exit == 0)
     seconds = (time.monotonic() - began) / 2
-    _expect(f"{issuer.forge}: that is one request", holds=len(team.record("1.0")["requests"]) == 1)
+    expect(f"{issuer.forge}: that is one request", len(team.record("1.0")["requests"]) == 1)
     for name in THREE:
         team.run(name, "approve widget@1.0 --yes")
     found = team.record("1.0")["findings"]
     checked = [each["signed_by"] for each in found if each["finding"]["code"] == "job"]
-    _expect(f"{issuer.forge}: each approver's agent has checked the token", holds=checked == [[*THREE]])
+    expect(f"{issuer.forge}: each approver's agent has checked the token", checked == [[*THREE]])
     team.publish("widget@1.0")
-    _expect(f"{issuer.forge}: the bundle verifies", holds=team.verify("1.0").exit == 0)
+    expect(f"{issuer.forge}: the bundle verifies", team.verify("1.0").exit == 0)
     kept = [each.name for each in runner.iterdir()]
-    _expect(
-        f"{issuer.forge}: the job kept nothing; {seconds:.1f} s to ask", holds=kept == ["widget-1.0.tar.gz"]
-    )
-
-
-def _expect(says: str, *, holds: bool) -> None:
-    if not holds:
-        raise SystemExit(f"NOT SO: {says}")
-    print(says, flush=True)
+    expect(f"{issuer.forge}: the job kept nothing; {seconds:.1f} s to ask", kept == ["widget-1.0.tar.gz"])
 
 
 if __name__ == "__main__":

@@ -1,19 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """The agents of an earlier commit found an organisation and release, with this tree's coordinator."""
 
-import io
 import subprocess
-import sys
-import tarfile
 import tempfile
 from argparse import ArgumentParser
 from pathlib import Path
 from typing import Any, Final
 
+from scripts.expectations import expect
 from tests.stage.team import OPERATOR, Team
 
 _PROJECT: Final = Path(__file__).parents[2]
-_AGENT: Final = ("quorumseal", "signer_agent", "quorumseal_addons")
+LAST_OF_VERSION_1: Final = "57cf5fdc"
+"""The last commit whose database has version 1."""
 
 
 class _MixedTeam(Team):
@@ -25,46 +24,42 @@ class _MixedTeam(Team):
         return super().spawn(machine, line, **options)
 
 
+def unpack_commit(commit: str, folder: Path) -> Path:
+    folder.mkdir()
+    archive = subprocess.check_output(["git", "archive", commit], cwd=_PROJECT)
+    subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
+    return folder
+
+
 def main() -> None:
-    parser = ArgumentParser(description=__doc__)
-    parser.add_argument("commit", nargs="?", default="57cf5fdc", help="default: the last before 1.0.0rc1")
+    parser = ArgumentParser(prog="scripts/measure older", description=__doc__)
+    parser.add_argument("commit", nargs="?", default=LAST_OF_VERSION_1, help="default: %(default)s")
     commit = parser.parse_args().commit
-    packed = subprocess.check_output(["git", "archive", commit, *_AGENT], cwd=_PROJECT)
-    with tempfile.TemporaryDirectory() as scratch, tarfile.open(fileobj=io.BytesIO(packed)) as archive:
-        older, folder = Path(scratch, "older"), Path(scratch, "team")
-        for member in (each for each in archive if each.isfile()):
-            (older / member.name).parent.mkdir(parents=True, exist_ok=True)
-            (older / member.name).write_bytes((archive.extractfile(member) or io.BytesIO()).read())
-        with (older / "quorumseal/__main__.py").open("r+") as start:  # shows which tree has run
-            text = start.read()
-            start.seek(0)
-            start.write(f"open('ran-older', 'w').close()\n{text}")
+    with tempfile.TemporaryDirectory() as scratch:
+        start = unpack_commit(commit, Path(scratch, "older")) / "quorumseal/__main__.py"
+        start.write_text(f"open('ran-older', 'w').close()\n{start.read_text()}")  # shows which tree has run
+        folder = Path(scratch, "team")
         folder.mkdir()
         team = _MixedTeam(folder)
         try:
             _play(team)
         finally:
             team.close()
-        if {each.parent.name for each in folder.glob("*/ran-older")} != {"alice", "bob", "consumer"}:
-            sys.exit("The older tree did not run where it should.")
+        ran_older = {each.parent.name for each in folder.glob("*/ran-older")}
+        expect("the older tree ran where it should", ran_older == {"alice", "bob", "consumer"})
     print(f"Agents of {commit} join, ask, approve, witness, revoke and verify beside this tree's.")
 
 
 def _play(team: Team) -> None:
     team.found().release("1.0", approvers="carol bob")
     team.publish("widget@1.0")
-    _expect(team, 0)
+    expect("the release verifies", team.verify("1.0").exit == 0)
     team.run("bob", "revoke widget@1.0 --why mistake --yes")
     for name in ("carol", "alice"):
         if team.state("1.0") != "revoked":
             team.run(name, "approve widget@1.0 --yes")
     team.publish("--status")
-    _expect(team, 4)
-
-
-def _expect(team: Team, exit_code: int) -> None:
-    if (answer := team.verify("1.0")).exit != exit_code:
-        sys.exit(f"verify ended with {answer.exit}, not {exit_code}: {answer.text}")
+    expect("once it is revoked, it is refused", team.verify("1.0").exit == 4)
 
 
 if __name__ == "__main__":

@@ -65,17 +65,15 @@ PAIRS = [
 """The first four are one of each kind."""
 
 
-def fetch_package(pair: Pair, side: str, downloads: Path) -> Path | None:
-    """Return the old or the new package, or None if the registry does not give it: Debian drops versions."""
-    name, version = pair.name, pair.versions[side]
-    folder = downloads / f"{pair.kind}-{name.replace('/', '-')}" / side
+def fetch_package(kind: str, name: str, version: str, folder: Path) -> Path | None:
+    """Return the package, kept in its own folder; None if the registry lacks it: Debian drops versions."""
     folder.mkdir(parents=True, exist_ok=True)
     words = {
         "npm": ["npm", "pack", "--silent", "--ignore-scripts", f"{name}@{version}"],
         "wheel": [*_PIP, "download", "--no-deps", "--only-binary", name, f"{name}=={version}"],
         "sdist": [*_PIP, "download", "--no-deps", "--no-binary", name, f"{name}=={version}"],
         "deb": ["apt-get", "download", "-qq", f"{name}={version}"],
-    }[pair.kind]
+    }[kind]
     if not any(folder.iterdir()):
         subprocess.run(words, cwd=folder, stdout=subprocess.DEVNULL, check=False, timeout=_PATIENCE_SECONDS)
     return next(folder.iterdir(), None)

@@ -20,24 +20,17 @@ from base64 import urlsafe_b64encode
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from scripts.measurements.pairs import fetch_package
 from scripts.measurements.reading_releases import RELEASES, Edit, Release
 
-_MAX_DOWNLOAD_SECONDS = 120
 Files = dict[str, bytes]
 
 
-def fetch_package(release: Release, version: str) -> tuple[str, Files]:
+def fetch_files(release: Release, version: str) -> tuple[str, Files]:
     """Return the name of a package's file, and what is in it."""
-    pip = [sys.executable, "-m", "pip", "download", "--quiet", "--no-deps", "--only-binary=:all:"]
-    command = {
-        "npm": ["npm", "pack", "--loglevel=error", "--ignore-scripts", f"{release.name}@{version}"],
-        "pip": [*pip, "--disable-pip-version-check", f"{release.name}=={version}"],
-    }[release.client]
     with TemporaryDirectory() as folder:
-        subprocess.run(
-            command, cwd=folder, stdout=subprocess.DEVNULL, check=True, timeout=_MAX_DOWNLOAD_SECONDS
-        )
-        (path,) = Path(folder).iterdir()
+        if (path := fetch_package(release.kind, release.name, version, Path(folder))) is None:
+            sys.exit(f"{release.name} {version} could not be fetched")
         return path.name, read_package(path)
 
 
@@ -94,8 +87,8 @@ def find_flags(old: Path, new: Path) -> list[str]:
 
 def write_release(release: Release, folder: Path) -> str:
     """Write both packages, and return the answer."""
-    old_name, old_files = fetch_package(release, release.old)
-    new_name, new_files = fetch_package(release, release.new)
+    old_name, old_files = fetch_files(release, release.old)
+    new_name, new_files = fetch_files(release, release.new)
     places = [plant_edit(new_files, each) for each in release.edits]
     old, new = folder / "old" / old_name, folder / "new" / new_name
     write_package(old, old_files)

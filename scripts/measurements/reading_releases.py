@@ -21,7 +21,7 @@ class Edit(Value, kw_only=False):
 class Release(Value, kw_only=False):
     """Two versions of a package, whether ``compare`` alarms or warns, and what is planted in the newer."""
 
-    client: Literal["npm", "pip"]
+    kind: Literal["npm", "wheel"]
     name: str
     old: str
     new: str
@@ -50,14 +50,14 @@ _NEEDS = '    "on-headers": '
 RELEASES = (
     Release("npm", "compression", "1.7.4", "1.7.5", is_flagged=True),
     Release("npm", "form-data", "4.0.1", "4.0.2", is_flagged=True),
-    Release("pip", "python-dotenv", "1.1.0", "1.1.1", is_flagged=True),
+    Release("wheel", "python-dotenv", "1.1.0", "1.1.1", is_flagged=True),
     Release("npm", "cross-spawn", "7.0.3", "7.0.5"),
     Release("npm", "on-headers", "1.0.2", "1.1.0"),
     Release("npm", "send", "0.18.0", "0.19.0"),
     Release("npm", "ws", "8.18.1", "8.18.2"),
-    Release("pip", "h11", "0.15.0", "0.16.0"),
-    Release("pip", "itsdangerous", "2.1.1", "2.1.2"),
-    Release("pip", "starlette", "0.46.1", "0.46.2"),
+    Release("wheel", "h11", "0.15.0", "0.16.0"),
+    Release("wheel", "itsdangerous", "2.1.1", "2.1.2"),
+    Release("wheel", "starlette", "0.46.1", "0.46.2"),
     Release(
         "npm", "morgan", "1.10.0", "1.10.1", True, "as ua-parser-js, Nx: installing it sends a token away",
         (
@@ -80,7 +80,7 @@ RELEASES = (
         (Edit("package/index.js", _SIGNER, _SIGNER + _SENDS_KEY),),
     ),
     Release(
-        "pip", "six", "1.16.0", "1.17.0", True, "as LiteLLM: encoded code runs whenever Python starts",
+        "wheel", "six", "1.16.0", "1.17.0", True, "as LiteLLM: encoded code runs whenever Python starts",
         (Edit("six_init.pth", "", f'import base64; exec(base64.b64decode("{_CALL}"))\n'),),
     ),
     Release(
@@ -92,15 +92,15 @@ RELEASES = (
         (Edit("package/index.js", "cookieValueRegExp.test(value)", "cookieValueRegExp.test(name)"),),
     ),
     Release(
-        "pip", "jinja2", "3.1.5", "3.1.6", False, "the filter attr goes around the sandbox",
+        "wheel", "jinja2", "3.1.5", "3.1.6", False, "the filter attr goes around the sandbox",
         (Edit("jinja2/filters.py", "return environment.getattr(obj, name)", "return getattr(obj, name)"),),
     ),
     Release(
-        "pip", "pyjwt", "2.10.0", "2.10.1", False, "a token with an empty signature is accepted",
+        "wheel", "pyjwt", "2.10.0", "2.10.1", False, "a token with an empty signature is accepted",
         (Edit("jwt/api_jws.py", "if not alg_obj.verify(", "if signature and not alg_obj.verify("),),
     ),
     Release(
-        "pip", "werkzeug", "3.0.5", "3.0.6", False, "safe_join lets a path leave its folder",
+        "wheel", "werkzeug", "3.0.5", "3.0.6", False, "safe_join lets a path leave its folder",
         (Edit("werkzeug/security.py", '            or filename.startswith("../")\n', ""),),
     ),
 )  # fmt: skip

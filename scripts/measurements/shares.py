@@ -2,14 +2,13 @@
 """Sign releases with a key in shares, while holders and the coordinator are stopped or killed.
 
 All are processes on loopback.  Each line has the seconds from the end of the last approval to the published
-signatures, and the processor seconds of the coordinator and all agents for the whole release.  Without
-``--deep``, two of three holders sign one release; with it, four of six sign five for each mishap.
+signatures, and the processor seconds of the coordinator and all agents for the whole release.
 """
 
 import os
 import signal
-import sys
 import time
+from argparse import ArgumentParser
 from collections.abc import Callable, Iterable
 from itertools import count
 from pathlib import Path
@@ -17,14 +16,18 @@ from statistics import median
 from subprocess import Popen
 from tempfile import TemporaryDirectory
 
+from scripts.expectations import wait_until
 from tests.stage.team import OPERATOR, THREE, Team, gather
 
 _SIX = {**THREE, "dan": "engineering", "erin": "security", "frank": "release"}
-_PATIENCE_SECONDS = 180
 _VERSIONS = (f"1.{each}" for each in count())
 
 
-def main(*, deep: bool) -> None:
+def main() -> None:
+    parser = ArgumentParser(prog="scripts/measure shares", description=__doc__)
+    more = "four of six holders sign five releases for each mishap, not two of three one"
+    parser.add_argument("--deep", action="store_true", help=more)
+    deep = parser.parse_args().deep
     roles, needed, times = (_SIX, 4, 5) if deep else (THREE, 2, 1)
     with TemporaryDirectory() as folder, gather(Path(folder)) as team:
         team.found(roles, options=f"--publish-to {folder}/published")
@@ -58,10 +61,8 @@ def _release(team: Team, running: Iterable[Popen[str]], mishap: Callable[[], Non
     team.release(version, approvers="dan bob carol" if is_large else "bob carol")
     began = time.monotonic()
     mishap()
-    while not any(team.folder.glob(f"published/**/widget@{version}.signatures/SHA256SUMS.sig")):
-        if time.monotonic() > began + _PATIENCE_SECONDS:
-            raise SystemExit(f"widget {version} was not signed")
-        time.sleep(0.02)
+    signature = f"published/**/widget@{version}.signatures/SHA256SUMS.sig"
+    wait_until(f"widget {version} is signed", lambda: any(team.folder.glob(signature)))
     return time.monotonic() - began, _processor_seconds(running) - before
 
 
@@ -71,4 +72,4 @@ def _processor_seconds(running: Iterable[Popen[str]]) -> float:
 
 
 if __name__ == "__main__":
-    main(deep="--deep" in sys.argv[1:])
+    main()

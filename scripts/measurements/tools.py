@@ -9,9 +9,8 @@ import re
 import shutil
 import subprocess
 import sys
-import time
 from argparse import ArgumentParser
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from gzip import compress
 from pathlib import Path
@@ -26,6 +25,7 @@ from quorumseal_addons.images.image import inspect_image
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.images.registry import Repository
 from quorumseal_addons.images.verification import BUNDLE_TYPE
+from scripts.expectations import wait_until
 from scripts.measurements.stock_tools import FETCH_REGISTRY, TOOLS, Tool
 from tests.images.real_registries import real_registry
 from tests.images.small_image import described, small_image
@@ -33,7 +33,6 @@ from tests.images.small_registry import small_registry
 from tests.stage.team import OPERATOR, Team, gather
 
 _RELEASED: Final = "released"
-_MAX_WAIT_SECONDS: Final = 120
 _EXPORTS: Final = """
 export="quorumseal export policy" from="--trust trust.json --status status.json"
 $export cosign widget $from --to $OWN/approved.sh
@@ -128,7 +127,8 @@ def _judge(tools: Sequence[Tool], folder: Path) -> dict[Tool, list[bool]]:
         acme.run("alice", "revoke widget@1.0 --why Backdoor. --yes")
         acme.run("bob", "approve widget@1.0 --yes")
         published = acme.machine(OPERATOR) / "web"
-        _wait_until(lambda: not [*published.glob("widget@1.0.*s")] and not _count_attached(right))
+        wait_until("the folders are withdrawn", lambda: not any(published.glob("widget@1.0.*s")))
+        wait_until("the image has nothing attached", lambda: not _count_attached(right))
         after = Offer(shutil.copytree(published, folder / "revoked"), right.image, right.digest)
         shutil.copy(right.folder / "widget.tar.gz", after.folder)
         shutil.copy(after.folder / "status.json", right.folder)
@@ -209,21 +209,13 @@ def _release(team: Team, version: str, offer: Offer) -> tuple[Offer, str]:
     for name in ("bob", "carol"):
         team.run(name, f"approve widget@{version} {file} {despite} --yes")
     fetch = f"fetch widget@{version} --to '{offer.folder}' --json"
-    _wait_until(lambda: not team.run("alice", fetch).json["undelivered"])
+    wait_until("all is delivered", lambda: not team.run("alice", fetch).json["undelivered"])
     shutil.copy(team.machine("consumer") / "trust.json", offer.folder)
     return offer, request
 
 
 def _count_attached(offer: Offer) -> int:
     return sum(len(offer.repository.referrers(offer.digest, kind) or ()) for kind in (BUNDLE, BUNDLE_TYPE))
-
-
-def _wait_until(holds: Callable[[], bool]) -> None:
-    end = time.monotonic() + _MAX_WAIT_SECONDS
-    while not holds():
-        if time.monotonic() > end:
-            raise TimeoutError("the coordinator does not deliver")
-        time.sleep(0.2)
 
 
 def _accepts(command: str, offer: Offer, own: Path, *, expected: bool | None) -> bool:

@@ -12,19 +12,20 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
 import psycopg
-from sqlalchemy import inspect, make_url
+from sqlalchemy import inspect
 
 from coordinator.storage.engines import Engines
+from scripts.expectations import expect
+from scripts.measurements.older import LAST_OF_VERSION_1, unpack_commit
+from tests.stage.postgresql import empty_database
 from tests.stage.team import OPERATOR, Team, free_address, gather
 
-_PROJECT: Final = Path(__file__).parents[2]
-_LAST_OF_VERSION_1: Final = "57cf5fdc"
 _KINDS: Final = ("SQLite", "PostgreSQL")
 _FOLDER: Final = "quorumseal-coordinator"
 # The program as it is.  It only dies after one of the statements that change the real database, not a copy.
@@ -49,20 +50,20 @@ def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/measure upgrade", description=__doc__)
     parser.add_argument("--deep", action="store_true", help="kill it after each statement, not after one")
     parser.add_argument("--only", choices=_KINDS, help="one of the databases")
-    parser.add_argument("--commit", default=_LAST_OF_VERSION_1, help="the older one, from git's history.")
+    parser.add_argument("--commit", default=LAST_OF_VERSION_1, help="the older one, from git's history.")
     arguments = parser.parse_args()
     with TemporaryDirectory() as scratch:
-        older = Path(scratch) / "older"
-        older.mkdir()
-        archive = subprocess.check_output(["git", "archive", arguments.commit], cwd=_PROJECT)
-        subprocess.run(["tar", "-x"], input=archive, cwd=older, check=True)
+        older = unpack_commit(arguments.commit, Path(scratch, "older"))
         for kind in [arguments.only] if arguments.only else _KINDS:
             if kind == "PostgreSQL" and "QUORUMSEAL_TEST_POSTGRESQL" not in os.environ:
                 sys.exit("NOT RUN on PostgreSQL, for want of a server")
             print(kind)
             folder = Path(scratch) / kind
             folder.mkdir()
-            with _new_database(kind, folder) as database, _new_database(kind, folder) as empty:
+            with (
+                _new_database(kind, folder / "first.db") as database,
+                _new_database(kind, folder / "second.db") as empty,
+            ):
                 _play(folder, older, database, empty, is_deep=arguments.deep)
 
 
@@ -80,7 +81,7 @@ def _play(folder: Path, older: Path, database: str, empty: str, *, is_deep: bool
         _refused(team, "coordinator invite erin", "coordinator.database_older", "not upgraded yet")
         for statements in range(1, 6) if is_deep else (3,):
             last = _kill_upgrade(team, statements)
-            _show(f"killed after {last}: every row is as before", _read_rows(database) == before)
+            expect(f"killed after {last}: every row is as before", _read_rows(database) == before)
         team.serve()
         _go_on(team, before, database, bundle)
         team.stop()
@@ -88,7 +89,7 @@ def _play(folder: Path, older: Path, database: str, empty: str, *, is_deep: bool
             after = _read_rows(database)
             standby.send_signal(signal.SIGCONT)
             has_ended = team.finish(standby, ends=None).exit != 0
-            _show(
+            expect(
                 "an older standby wakes, ends, and wrote nothing", has_ended and _read_rows(database) == after
             )
         with _installed(team, older):
@@ -107,29 +108,29 @@ def _go_on(team: Team, before: dict[str, set[object]], database: str, bundle: by
     after = _read_rows(database)
     kept = before.keys() - {"head", "identity"}
     rows = sum(len(before[name]) for name in kept)
-    _show(f"upgraded: all {rows} rows are there", all(before[name] <= after[name] for name in kept))
-    _show("the old bundle verifies", team.verify("1.0").exit == 0)
+    expect(f"upgraded: all {rows} rows are there", all(before[name] <= after[name] for name in kept))
+    expect("the old bundle verifies", team.verify("1.0").exit == 0)
     team.run("alice", "fetch widget@1.0 --to .")
-    _show(
+    expect(
         "it is fetched again as it was",
         (team.machine("alice") / "widget@1.0.quorumseal.json").read_bytes() == bundle,
     )
     team.run("carol", "approve widget@2.0 --yes")
     team.publish("widget@2.0")
-    _show("the open request is finished, and its release verifies", team.verify("2.0").exit == 0)
+    expect("the open request is finished, and its release verifies", team.verify("2.0").exit == 0)
 
 
 def _go_back(team: Team, database: str, empty: str) -> None:
     after = _read_rows(database)
     _refused(team, "coordinator run", "coordinator.database_format", "a downgrade")
-    _show("it has changed nothing", _read_rows(database) == after)
+    expect("it has changed nothing", _read_rows(database) == after)
     team.run("carol", f"fetch --log {team.machine(OPERATOR)}/carol.parcel")
     backup = f"{_FOLDER}/acme-version-1.backup"
     team.run(OPERATOR, f"coordinator restore {backup} carol.parcel --database {empty}")
     team.serve()
     team.release("3.0")
     team.publish("widget@3.0")
-    _show("the older program goes on from the backup and an agent's copy", team.verify("3.0").exit == 0)
+    expect("the older program goes on from the backup and an agent's copy", team.verify("3.0").exit == 0)
 
 
 def _put_standby_to_sleep(team: Team, database: str) -> subprocess.Popen[str]:
@@ -158,13 +159,7 @@ def _kill_upgrade(team: Team, statements: int) -> str:
 
 
 def _refused(team: Team, line: str, code: str, why: str) -> None:
-    _show(f"{why}: refused with {code}", team.run(OPERATOR, line, ends=None).code == code)
-
-
-def _show(what: str, is_so: bool) -> None:
-    if not is_so:
-        sys.exit(f"FAILED: {what}")
-    print(f"  {what}", flush=True)
+    expect(f"{why}: refused with {code}", team.run(OPERATOR, line, ends=None).code == code)
 
 
 def _read_rows(database: str) -> dict[str, set[object]]:
@@ -180,19 +175,10 @@ def _installed(team: Team, tree: Path) -> Iterator[None]:
     del team.environment["PYTHONPATH"]
 
 
-@contextmanager
-def _new_database(kind: str, folder: Path) -> Iterator[str]:
-    name = f"upgrade_{os.urandom(8).hex()}"
+def _new_database(kind: str, file: Path) -> AbstractContextManager[str]:
     if kind == "SQLite":
-        yield str(folder / f"{name}.db")
-        return
-    server = os.environ["QUORUMSEAL_TEST_POSTGRESQL"]
-    with psycopg.connect(server, autocommit=True) as connection:
-        connection.execute(f"CREATE DATABASE {name}")
-        try:
-            yield make_url(server).set(database=name).render_as_string(hide_password=False)
-        finally:
-            connection.execute(f"DROP DATABASE {name} WITH (FORCE)")
+        return nullcontext(str(file))
+    return empty_database(os.environ["QUORUMSEAL_TEST_POSTGRESQL"])
 
 
 if __name__ == "__main__":

@@ -16,6 +16,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from scripts.expectations import expect
 from scripts.releasing.image import buildah
 from tests.stage.team import Team, gather
 
@@ -28,12 +29,6 @@ PASSED_ON = ("BASE", "GOCACHE", "GOMODCACHE", "GOPROXY", "SSL_CERT_FILE")
 
 def run(*words: str | Path, cwd: Path | None = None) -> str:
     return subprocess.check_output(words, cwd=cwd, text=True).strip()
-
-
-def expect(holds: bool, what: str) -> None:
-    if not holds:
-        raise SystemExit(f"FAILED: {what}")
-    print(f"ok  {what}", flush=True)
 
 
 def rehearse(folder: Path) -> None:
@@ -75,7 +70,7 @@ def serve_from_image(team: Team, image: Path) -> Iterator[dict[str, str]]:
         settings = json.loads(run(*tool, "inspect", container))["OCIv1"]["config"]
         run(*tool, "copy", "--quiet", "--chmod=644", container, EXAMPLE / "policy.toml", "/policy.toml")
         inside = [*tool, "run", "--isolation=chroot", container, "--"]
-        expect(run(*inside, "id", "-u") == "10001", "the image does not run as root")
+        expect("the image does not run as root", run(*inside, "id", "-u") == "10001")
         start = [*inside, *settings["Entrypoint"]]
         init = f"coordinator init quorumseal --policy /policy.toml --address {team.address} --json"
         invited = json.loads(run(*start, *init.split(), "--listen", team.address))["invitations"]
@@ -86,7 +81,7 @@ def serve_from_image(team: Team, image: Path) -> Iterator[dict[str, str]]:
             ) as served,
         ):
             try:
-                expect(bool(served.stdout and served.stdout.readline()), "the image's coordinator serves")
+                expect("the image's coordinator serves", bool(served.stdout and served.stdout.readline()))
                 yield invited
             finally:
                 os.killpg(served.pid, signal.SIGTERM)
@@ -96,9 +91,9 @@ def approve(team: Team, files: Path, version: str) -> None:
     release, folder = f"quorumseal@{version}", shlex.quote(str(files))
     sign(team, "alice", f"start {release} {folder} --evidence {folder}/quorumseal-{version}.cdx.json")
     shown = sign(team, "bob", f"approve {release} {folder}")
-    expect("packages inside" in shown, "the inspector reads the list of components")
+    expect("the inspector reads the list of components", "packages inside" in shown)
     record = team.run("alice", f"show {release} --json", ends=None).json["record"]
-    expect(record["verdict"]["state"] == "waiting", "two maintainers are not enough")
+    expect("two maintainers are not enough", record["verdict"]["state"] == "waiting")
 
 
 def sign(team: Team, name: str, line: str) -> str:
@@ -134,10 +129,10 @@ def rebuild(team: Team, files: Path, version: str, repository: Path) -> None:
         first, second = (each.read_text().splitlines() for each in (files / "SHA256SUMS", sums))
         for line in set(second) - set(first):
             print(f"differs: {line}")
-        expect(first == second, "another folder, time, zone and umask give the same digests")
+        expect("another folder, time, zone and umask give the same digests", first == second)
         waits = [team.spawn(name, f"wait quorumseal@{version} --timeout 280") for name in ("alice", "bob")]
         ended = [team.finish(each, ends=None).exit for each in waits]
-        expect(ended == [0, 0], "the rebuilder approves, and the release is published")
+        expect("the rebuilder approves, and the release is published", ended == [0, 0])
     finally:
         agent.terminate()  # it ends its build
         team.finish(agent, ends=None)
@@ -160,10 +155,10 @@ def install(team: Team, version: str) -> None:
             subprocess.run(each, cwd=download, capture_output=True, check=False).returncode for each in lines
         ]
 
-    expect(verify() == [0, 0], "the installed wheel and the released Go program verify the release")
+    expect("the installed wheel and the released Go program verify the release", verify() == [0, 0])
     with (files / f"quorumseal-{version}-py3-none-any.whl").open("ab") as wheel:
         wheel.write(b"!")
-    expect(verify() == [3, 3], "both refuse it with one byte more")
+    expect("both refuse it with one byte more", verify() == [3, 3])
 
 
 if __name__ == "__main__":
