@@ -99,10 +99,11 @@ def test_requirements_are_pinned_with_hashes_and_name_no_registry(name: str) -> 
         assert re.search(r"--hash=sha256:[0-9a-f]{64}", pin)
 
 
-def test_package_go_program_and_changelog_name_one_version() -> None:
+def test_package_go_program_readme_and_changelog_name_one_version() -> None:
     version = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
     assert quorumseal.__version__ == version
     assert f'programVersion = "{version}"' in (ROOT / "verifier_go/internal/command/options.go").read_text()
+    assert f"This is {version}:" in (ROOT / "README.md").read_text()
     assert re.findall(r"(?m)^## ([^\s,]+)", (ROOT / "CHANGELOG.md").read_text())[0] == version
 
 
