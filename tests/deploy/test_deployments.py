@@ -69,7 +69,7 @@ def test_alerts_and_dashboard_read_metrics_that_the_manual_names() -> None:
 
 def test_the_container_has_all_packages_by_their_hashes_and_is_not_root() -> None:
     copied = {name for line in re.findall(r"(?m)^COPY ([^-].*) \S+$", CONTAINERFILE) for name in line.split()}
-    allowed = re.findall(r"(?m)^!(.*)", (ROOT / ".containerignore").read_text())
+    allowed = re.findall(r"(?m)^!(.*)", (ROOT / ".dockerignore").read_text())
     assert {"quorumseal", "coordinator", "signer_agent", "quorumseal_addons"} <= copied
     assert all((ROOT / each).exists() and each.partition("/")[0] in allowed for each in copied)
     assert "--require-hashes" in CONTAINERFILE
