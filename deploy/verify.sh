@@ -27,7 +27,7 @@ fetch_patiently() { # the publisher may need some seconds more than the gate tha
         if fetch "$1" 2>/dev/null; then return; fi
         sleep "$pause"
     done
-    fetch "$1" || stop 1 "$PUBLISHED gave no ${1##*/}.
+    fetch "$1" || stop 5 "$PUBLISHED gave no ${1##*/}.
 \`quorumseal show $PRODUCT@$version\` says which approvals are missing."
 }
 

@@ -171,7 +171,7 @@ def test_the_action_waits_for_a_bundle_and_then_verifies_it(
 def test_the_action_gives_up_after_its_minutes(site: Site, machine: Machine) -> None:
     publish_while_it_sleeps(site, machine.folder)
     named = {"product": "widget", "published": f"{site.address}/published", "version": "v1.1"}
-    assert (machine.run_action(wait="2", **named).returncode, len(machine.read("pauses"))) == (1, 8)
+    assert (machine.run_action(wait="2", **named).returncode, len(machine.read("pauses"))) == (5, 8)
 
 
 def test_the_action_believes_no_trust_file_but_its_own(site: Site, machine: Machine) -> None:
