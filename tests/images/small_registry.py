@@ -3,18 +3,17 @@
 
 import json
 import re
-import threading
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qs, urlsplit
 
 from quorumseal.value import Value
 from quorumseal.value import field as value_field
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.images.registry import INDEX, FetchedManifest, Repository
+from tests.stage.web import QuietHandler, http_server
 
 _PLACE = re.compile(r"/v2/(?P<name>.+)/(?P<kind>manifests|blobs|referrers)/(?P<wanted>.+)")
 _CHUNK = bytes(1 << 16)
@@ -111,7 +110,7 @@ class SmallRegistry:
 def small_registry() -> Iterator[SmallRegistry]:
     """Serve one on loopback."""
 
-    class Handler(BaseHTTPRequestHandler):
+    class Handler(QuietHandler):
         def do_GET(self) -> None:
             body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
             reply = registry.answer(self.command, self.path, dict(self.headers), body)
@@ -128,21 +127,8 @@ def small_registry() -> Iterator[SmallRegistry]:
                 while reply.endless:
                     self.wfile.write(_CHUNK)
 
-        def log_message(self, format: str, *_: object) -> None:  # noqa: A002 - the base class's name
-            del format
+        do_HEAD = do_POST = do_PUT = do_DELETE = do_GET
 
-    for method in ("HEAD", "POST", "PUT", "DELETE"):
-        setattr(Handler, f"do_{method}", Handler.do_GET)
-
-    class Server(ThreadingHTTPServer):
-        request_queue_size = 128  # of five, the kernel drops callers that come at once, for seconds
-
-    with Server(("127.0.0.1", 0), Handler) as server:
-        registry = SmallRegistry(f"127.0.0.1:{server.server_port}")
-        thread = threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True)
-        thread.start()
-        try:
-            yield registry
-        finally:
-            server.shutdown()
-            thread.join()
+    with http_server(Handler) as address:
+        registry = SmallRegistry(address.removeprefix("http://"))
+        yield registry

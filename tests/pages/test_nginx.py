@@ -10,7 +10,6 @@ import threading
 import tomllib
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
@@ -20,6 +19,7 @@ from coordinator.server.host import CoordinatorHost
 from quorumseal.seams.host import start_services
 from tests.stage.served import TLS, Served, wait_until
 from tests.stage.team import free_address
+from tests.stage.web import QuietHandler, http_server
 
 EXAMPLE = Path(__file__).parents[2] / "deploy" / "nginx" / "quorumseal.conf"
 NGINX = shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")
@@ -27,7 +27,7 @@ COOKIE = "_oauth2_proxy=audrey" + "+group" * 2000
 """The session of a person in many groups."""
 
 
-class SignIn(BaseHTTPRequestHandler):
+class SignIn(QuietHandler):
     """Answers as oauth2-proxy does: 202 with a session, 401 without, and a page to sign in."""
 
     def do_GET(self) -> None:
@@ -38,9 +38,6 @@ class SignIn(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(b"" if self.path == "/oauth2/auth" else b"Sign in")
 
-    def log_message(self, *_: object) -> None:
-        """Say nothing."""
-
 
 @contextmanager
 def nginx(folder: Path, text: str) -> Iterator[str]:
@@ -48,10 +45,9 @@ def nginx(folder: Path, text: str) -> Iterator[str]:
     address = free_address()
     (folder / "audit.pem").write_bytes(TLS.certificate)
     (folder / "audit.key").write_bytes(TLS.key)
-    with ThreadingHTTPServer(("127.0.0.1", 0), SignIn) as provider:
-        threading.Thread(target=provider.serve_forever, args=(0.05,), daemon=True).start()
+    with http_server(SignIn) as provider:
         text = text.replace("listen 443", f"listen {address}").replace("/etc/nginx/", f"{folder}/")
-        text = text.replace(":4180", f":{provider.server_port}")
+        text = text.replace("http://127.0.0.1:4180", provider)
         kinds = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
         scratch = "".join(f"{kind}_temp_path {folder}/{kind};" for kind in kinds)
         user = "user root;" if os.getuid() == 0 else ""  # its default user cannot reach the socket
@@ -66,7 +62,6 @@ def nginx(folder: Path, text: str) -> Iterator[str]:
                 yield address
             finally:
                 running.terminate()
-                provider.shutdown()
 
 
 def fetch(address: str, path: str, cookie: str = "") -> tuple[int, str]:

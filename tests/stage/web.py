@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A web server on this machine, which sends whatever bytes it is told to."""
+"""Web servers on this machine: one sends whatever bytes it is told to, one answers by a handler."""
 
 import socket
 import ssl
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
 
 
@@ -38,3 +39,26 @@ def serving(answer: Callable[[str], Iterable[bytes]], tls: ssl.SSLContext | None
             listener.shutdown(socket.SHUT_RDWR)
             thread.join(10)
     assert not thread.is_alive(), "the client never hung up"
+
+
+class QuietHandler(BaseHTTPRequestHandler):
+    """Writes no line for each call."""
+
+    def log_message(self, *_: object) -> None: ...
+
+
+class _Server(ThreadingHTTPServer):
+    request_queue_size = 128  # of five, the kernel drops callers that come at once, for seconds
+
+
+@contextmanager
+def http_server(handler: Callable[..., BaseHTTPRequestHandler]) -> Iterator[str]:
+    """Answer calls by a handler until the end; yield the address."""
+    with _Server(("127.0.0.1", 0), handler) as server:
+        thread = Thread(target=server.serve_forever, args=(0.01,), daemon=True)
+        thread.start()
+        try:
+            yield f"http://127.0.0.1:{server.server_port}"
+        finally:
+            server.shutdown()
+            thread.join()

@@ -3,12 +3,10 @@
 
 import shutil
 import subprocess
-import threading
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from hashlib import sha256
-from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 import pytest
@@ -20,6 +18,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from quorumseal.value import Value, field
 from quorumseal_addons.timestamps import der
+from tests.stage.web import QuietHandler, http_server
 
 openssl_needed = pytest.mark.skipif(
     shutil.which("openssl") is None, reason="not compared with openssl, for want of it"
@@ -137,18 +136,14 @@ class RealAuthority:
         """Answer over HTTP on this machine; yield the address."""
         authority = self
 
-        class Handler(BaseHTTPRequestHandler):
+        class Handler(QuietHandler):
             def do_POST(self) -> None:
                 question = self.rfile.read(int(self.headers["Content-Length"]))
                 answer = authority.lie or authority.answer(question)
                 self.wfile.write(b"HTTP/1.0 %d X\r\n\r\n%s" % (authority.status, answer))
 
-        with HTTPServer(("127.0.0.1", 0), Handler) as server:
-            threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
-            try:
-                yield f"http://127.0.0.1:{server.server_address[1]}/tsa"
-            finally:
-                server.shutdown()
+        with http_server(Handler) as address:
+            yield f"{address}/tsa"
 
 
 class LyingAuthority:

@@ -30,7 +30,7 @@ from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey, RSAPubl
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 
-from tests.forges.stage.loopback import QuietHandler, http_server
+from tests.stage.web import QuietHandler, http_server
 
 REPOSITORY, APP, INSTALLATION, ENVIRONMENT = "acme/widget", 4711, 99, "release"
 WORKFLOW = ".github/workflows/release.yml"

@@ -15,7 +15,7 @@ from typing import Any
 
 import yaml
 
-from tests.forges.stage.loopback import QuietHandler, http_server
+from tests.stage.web import QuietHandler, http_server
 
 ROOT = Path(__file__).parents[3]
 ACTION = ROOT / "deploy" / "github-action"
