@@ -109,7 +109,7 @@ def _judge(tools: Sequence[Tool], folder: Path) -> dict[Tool, list[bool]]:
     """Return each tool's answers: to the release, to each forgery, and two after the revocation."""
     with ExitStack() as stack:
         if shutil.which("olareg"):
-            host = stack.enter_context(real_registry("olareg", folder))
+            host = stack.enter_context(real_registry(folder))
         else:
             host = stack.enter_context(small_registry()).host
         acme, mallory = (_found(stack, folder / name, host) for name in ("acme", "mallory"))

@@ -2,19 +2,16 @@
 """An auditor with a folder, a trust file and no agent; and an office that hands them copies of its log."""
 
 import json
-import shlex
 from collections.abc import Iterator
-from contextlib import redirect_stderr, redirect_stdout
 from datetime import UTC, datetime
-from io import StringIO
 from pathlib import Path
 from typing import Any, Final
 
-from quorumseal.cli.main import main
 from quorumseal.kernel.documents import write_file
 from quorumseal.rules.proposals import Proposal
 from quorumseal.wire.link import LogPage
 from quorumseal.wire.parcels import Item, write_parcel
+from tests.stage.console import type_in
 from tests.stage.records import CarefulOffice
 from tests.stage.team import Answer
 
@@ -43,9 +40,7 @@ class AuditedOffice(CarefulOffice):
 
 
 def run(line: str) -> Answer:
-    with redirect_stdout(StringIO()) as out, redirect_stderr(StringIO()) as err:
-        code = main(shlex.split(line))
-    return Answer(int(code), out.getvalue(), err.getvalue())
+    return type_in(line, ends=None)
 
 
 def hand_over(office: AuditedOffice, name: str = "log") -> str:

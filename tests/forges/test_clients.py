@@ -32,12 +32,6 @@ def app_key() -> RSAPrivateKey:
     return make_app_key()[0]
 
 
-@pytest.fixture(scope="module")
-def github_double(app_key: RSAPrivateKey) -> Iterator[tuple[GitHub, GitHubDouble]]:
-    with served(GitHubDouble(app_key.public_key())) as double:
-        yield GitHub(APP, app_key, double.url), double
-
-
 @pytest.fixture
 def github_api(app_key: RSAPrivateKey) -> Iterator[GitHubDouble]:
     with served(GitHubDouble(app_key.public_key())) as made:
@@ -106,9 +100,9 @@ def check_forge(
 
 
 def test_a_job_at_github_is_released_as_it_was_found(
-    github_double: tuple[GitHub, GitHubDouble], tmp_path: Path
+    github: GitHub, github_api: GitHubDouble, tmp_path: Path
 ) -> None:
-    check_forge(*github_double, GITHUB_JOB, tmp_path / "held", "Alice-at-Acme")
+    check_forge(github, github_api, GITHUB_JOB, tmp_path / "held", "Alice-at-Acme")
 
 
 def test_an_enterprise_server_needs_no_digest_to_release_only_unchanged_files(
@@ -252,10 +246,8 @@ def test_gitlab_gives_the_job_nothing_that_people_do_not_approve(
 
 
 def test_a_pull_request_without_the_workflow_stops_no_other_job(
-    github_double: tuple[GitHub, GitHubDouble], gitlab: GitLab, double: GitLabDouble
+    github: GitHub, github_api: GitHubDouble, gitlab: GitLab, double: GitLabDouble
 ) -> None:
-    github, github_api = github_double
-    github_api.outage = None
     github_api.without_workflow = double.without_workflow = "bad0" * 10
     for forge, api, job in ((github, github_api, GITHUB_JOB), (gitlab, double, GITLAB_JOB)):
         api.push_tag("v2.0", FILES)
@@ -309,14 +301,12 @@ def test_only_the_newest_pipeline_of_a_tag_is_held(gitlab: GitLab, double: GitLa
     assert [each.status for each in double.runs.values()] == ["waiting", "running"]
 
 
-def test_runs_that_wait_elsewhere_use_up_no_calls(github_double: tuple[GitHub, GitHubDouble]) -> None:
-    github, double = github_double
-    double.outage = None
-    run = double.push_tag("v3.0", FILES, environment="staging")
+def test_runs_that_wait_elsewhere_use_up_no_calls(github: GitHub, github_api: GitHubDouble) -> None:
+    run = github_api.push_tag("v3.0", FILES, environment="staging")
     place = f"GET /repos/acme/widget/actions/runs/{run.number}/pending_deployments"
     for _ in range(3):
         assert "v3.0" not in [held.tag for held in github.find_held_jobs(GITHUB_JOB).jobs]
-    assert double.calls.count(place) == 1
+    assert github_api.calls.count(place) == 1
     run.environment, run.updated_at = "Release", "2026-12-24T10:00:00Z"  # its next job waits
     assert "v3.0" in [held.tag for held in github.find_held_jobs(GITHUB_JOB).jobs]
 

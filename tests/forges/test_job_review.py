@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A hostile coordinator signs what it likes with the key of the jobs' machine, ci.  Agents do not approve."""
 
-import os
 from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from io import StringIO
@@ -13,12 +12,12 @@ import pytest
 from quorumseal.cli.table import INSPECTORS
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import TOKEN_FILE, Evidence, RequestNotes
 from quorumseal.terminal.screen import Screen
 from quorumseal.value import replace
 from quorumseal_addons.forges.job_token import Ask
 from signer_agent.service.machine import MatchingMachine
+from signer_agent.signing.statements import attach
 from tests.stage.agents import open_laptops
 from tests.stage.documents import ARTIFACT, DAY, GOOD, HOUR, need, rule, signer, subject
 from tests.stage.issuer import COMMIT, Issuer, issuing, rsa_key
@@ -46,7 +45,7 @@ class Acme:
         return self.issuer.mint(ask.audience, ask.version, self.people.office.now, **claims)
 
     def attach(self, content: bytes) -> str:
-        attached = Attachment.of(content, salt=os.urandom(16))
+        attached = attach(content)
         self.people.link.attachments[attached.digest] = attached
         return attached.digest
 
@@ -78,8 +77,6 @@ class Acme:
 def acme(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> Iterator[Acme]:
-    """No inspector runs: they judge no token, and each is a process."""
-    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ())
     machines = signer("rita", "builders", machine=True), signer("ci", "managers", machine=True)
     rules = rule("release", (*QUORUM, need("builders")), ASKERS), rule("break-glass", QUORUM, ASKERS)
     with issuing() as issuer:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Other people's registries, on loopback: olareg lists referrers; crane's and Debian's do not."""
+"""olareg on loopback: a real registry that lists referrers, which crane's does not."""
 
 import socket
 import subprocess
@@ -11,37 +11,17 @@ from pathlib import Path
 from quorumseal.cli.http_client import HttpClient, NoAnswerError, read_http_address
 
 _PATIENCE = 120
-_SETTINGS = """
-version: 0.1
-storage: {{filesystem: {{rootdirectory: {folder}}}}}
-http: {{addr: "{host}"}}
-"""
 
 
 @contextmanager
-def real_registry(program: str, folder: Path) -> Iterator[str]:
-    """Serve one from an empty folder until the end, and say where."""
+def real_registry(folder: Path) -> Iterator[str]:
+    """Serve an empty one until the end, and say where.  Its log goes into the folder."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     host = f"127.0.0.1:{port}"
-    settings = folder / "registry.yml"
-    settings.write_text(_SETTINGS.format(folder=folder / "kept", host=host))
-    words = {
-        "olareg": [
-            "serve",
-            "--addr",
-            "127.0.0.1",
-            "--port",
-            str(port),
-            "--store-type",
-            "mem",
-            "--api-delete",
-        ],
-        "docker-registry": ["serve", str(settings)],
-        "crane": ["registry", "serve", "--address", host],
-    }
+    words = f"olareg serve --addr 127.0.0.1 --port {port} --store-type mem --api-delete".split()
     with (folder / "registry.log").open("wb") as log:
-        process = subprocess.Popen([program, *words[program]], stdout=log, stderr=log, cwd=folder)
+        process = subprocess.Popen(words, stdout=log, stderr=log, cwd=folder)
     try:
         _wait_for(host, process, folder / "registry.log")
         yield host

@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """What people see of two files, as the command prints it."""
 
-import io
 import json
 import subprocess
-import tarfile
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -13,18 +11,14 @@ import pytest
 from quorumseal.cli.main import main
 from tests.images.small_image import small_image
 from tests.images.small_registry import small_registry
-from tests.inspect.archives import entry, tar
+from tests.inspect.archives import entry, tar, tgz
 
 MANIFEST = '{"name": "widget", "version": "1.0.0"}'
 WORM = '{"name": "widget", "version": "1.0.1", "scripts": {"postinstall": "node bundle.js"}}'
 
 
 def pack(path: Path, files: Mapping[str, str]) -> str:
-    with tarfile.open(path, "w:gz") as archive:
-        for name, text in files.items():
-            member = tarfile.TarInfo(f"package/{name}")
-            member.size = len(text)
-            archive.addfile(member, io.BytesIO(text.encode()))
+    path.write_bytes(tgz(*(entry(f"package/{name}", text) for name, text in files.items())))
     return str(path)
 
 

@@ -37,8 +37,7 @@ NEW = {
 
 
 def npm(files: Mapping[str, str | bytes]) -> bytes:
-    contents = {name: each.encode() if isinstance(each, str) else each for name, each in files.items()}
-    return tgz(*(entry(f"package/{name}", content) for name, content in contents.items()))
+    return tgz(*(entry(f"package/{name}", content) for name, content in files.items()))
 
 
 def write(folder: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> list[str]:

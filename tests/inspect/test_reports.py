@@ -14,7 +14,6 @@ from tests.stage.table import for_each_row
 
 TESTS, SCAN, BUILD, PACKAGES = Topic.TESTS, Topic.VULNERABILITIES, Topic.PROVENANCE, Topic.CONTENTS
 OURS = "a" * 64
-MEGABYTE = 1 << 20
 GRYPE = {
     "matches": [],
     "source": {"type": "directory", "target": "."},

@@ -7,7 +7,7 @@ import tarfile
 
 import pytest
 
-from tests.release_key.test_story import wait_until
+from tests.stage.served import wait_until
 from tests.stage.team import OPERATOR, Team
 from tests.stage.vault import TOKEN, Vault
 

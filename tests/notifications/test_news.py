@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Who hears what, and when.  The office works from Monday to Friday, 09:00 to 17:00."""
 
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime
 
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.record.findings import Finding
@@ -11,12 +11,11 @@ from quorumseal.rules.notes import Extension, Reminder, Report
 from quorumseal.value import replace
 from quorumseal_addons.notifications.reminders import reminder_times
 from tests.notifications.stage import EVERYBODY, PostOffice
-from tests.stage.documents import DAY, MINUTE, names, need, rule, signer
+from tests.stage.documents import DAY, HOUR, MINUTE, names, need, rule, signer
 from tests.stage.keys import key
 from tests.stage.office import ASKERS, POLICY, TERMS
 from tests.stage.table import for_each_row
 
-HOUR = timedelta(hours=1)
 SATURDAY_NIGHT = datetime(2026, 11, 21, 2, tzinfo=UTC)
 MONDAY = datetime(2026, 11, 23, 9, tzinfo=UTC)
 IN_EVERYONE = tuple(replace(each, roles=each.roles | {"everyone"}) for each in POLICY.signers)

@@ -109,9 +109,9 @@ def showing(office: CarefulOffice, **settings: Any) -> Iterator[Showroom]:
         yield Showroom(server.port)
 
 
-def busy_month(office: CarefulOffice | None = None) -> CarefulOffice:
+def busy_month() -> CarefulOffice:
     """1.0 is asked for in January, and approved in February like all others."""
-    office = office or CarefulOffice(at=FOUNDED)
+    office = CarefulOffice(at=FOUNDED)
     office.now = FOUNDED + 2 * DAY + 12 * HOUR
     for version, hours, found in (("1.0", 4, ()), ("1.1", 1, ()), ("2.0", 7, (FAILED,)), ("2.1", 2, ())):
         asked = office.ask(version=version)

@@ -3,17 +3,11 @@
 
 import shutil
 import subprocess
-import time
-from collections.abc import Callable
 
 import pytest
 
+from tests.stage.served import wait_until
 from tests.stage.team import OPERATOR, Team
-
-
-def wait_until(holds: Callable[[], bool]) -> None:
-    while not holds():
-        time.sleep(0.05)
 
 
 @pytest.mark.slow

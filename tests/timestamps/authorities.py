@@ -119,11 +119,10 @@ class RealAuthority:
         (folder / "serial").write_text("01\n")
         text = _SETTINGS.format(folder=folder, chain=f"certs = {self.root.pem}\n" if chain else "")
         (folder / "ts.cnf").write_text(text)
-        self.asked, self.status, self.lie = 0, 200, b""
+        self.status, self.lie = 200, b""
 
     def answer(self, question: bytes) -> bytes:
         """Answer a question as ``openssl ts`` does."""
-        self.asked += 1
         (self.folder / "q.tsq").write_bytes(question)
         openssl(
             "ts", "-reply", "-config", self.folder / "ts.cnf", "-section", "acme",

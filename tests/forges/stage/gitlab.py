@@ -46,7 +46,6 @@ class GitLabDouble:
     """What kinds of reports the builds have uploaded."""
     created: dict[int, str] = field(default_factory=dict)
     """When each job was created."""
-    calls: list[str] = field(default_factory=list)
     url: str = ""
 
     # What happens in the project
@@ -84,7 +83,6 @@ class GitLabDouble:
 
     def answer(self, method: str, target: str, headers: Mapping[str, str], body: bytes) -> Reply:
         url, token = urlsplit(target), headers.get("PRIVATE-TOKEN", "")
-        self.calls.append(f"{method} {target}")
         if self.outage is not None:
             return self.outage
         if found := re.fullmatch(r"/storage/(\d+)", url.path):  # another host, which must not see the token

@@ -18,7 +18,7 @@ from playwright.sync_api import Browser, Route
 
 from coordinator.publication.publisher import Publisher
 from coordinator.server.host import CoordinatorHost
-from quorumseal.kernel.statements import Rejection, Request
+from quorumseal.kernel.statements import Request
 from quorumseal.record.findings import Finding, write_findings
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record, digests_to_read, make_record
@@ -31,8 +31,8 @@ from quorumseal_addons.pages.settings import PagesSettings
 from quorumseal_addons.pages.web.app import make_app
 from quorumseal_addons.pages.web.server import PagesServer
 from tests.stage.authenticators import PAGE
-from tests.stage.documents import DAY, approval, names, need, request, rule, sign, signer, subject
-from tests.stage.keys import owner, secret
+from tests.stage.documents import DAY, approval, names, need, rejection, request, rule, sign, signer, subject
+from tests.stage.keys import secret
 from tests.stage.office import POLICY, TERMS, founding
 from tests.stage.served import Served, now
 
@@ -118,8 +118,7 @@ class Relayed(Served):
         return asked
 
     def refuse(self, asked: Request, by: str) -> None:
-        no = Rejection(signer=owner(by), signed_at=now(), request=asked.digest, roles=names("engineering"))
-        self.host.submit(sign(no, by), [])
+        self.host.submit(rejection(by, asked, now(), "engineering"), [])
 
     def calm(self) -> Request:
         return self.look(self.start(), "alice bob", CHANGED)

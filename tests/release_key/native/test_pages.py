@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The pages in ``docs/manuals/shipping``, command by command, among real processes."""
 
-import os
 import re
 import shlex
 import shutil
@@ -10,6 +9,7 @@ from contextlib import contextmanager
 
 import pytest
 
+from tests.conftest import DEEP
 from tests.release_key.native.formats import FORMATS, windows_program
 from tests.release_key.native.services import REGISTRY, serving
 from tests.release_key.native.workshop import EXAMPLE, Workshop, open_workshop
@@ -22,9 +22,7 @@ DEB = """mkdir -p deb/DEBIAN; printf '%s\\n' 'Package: widget' 'Version: 1.0' 'A
 _MORE = {"quorumseal policy": " --yes", "helm push": " --plain-http", "helm pull": " --plain-http"}
 """Nobody sits at a terminal here, and the registry has no certificate."""
 pytestmark = pytest.mark.slow
-deep = pytest.mark.skipif(
-    not os.environ.get("QUORUMSEAL_DEEP"), reason="only with --deep: test_formats.py has their signers"
-)
+deep = pytest.mark.skipif(not DEEP, reason="only with --deep: test_formats.py has their signers")
 
 
 def commands_of(page: str) -> list[list[str]]:

@@ -38,11 +38,6 @@ def hash_to_number(*parts: bytes) -> int:
     return number(sha512(b"".join(parts)).digest()) % ORDER
 
 
-def make_nonce(randomness: bytes, share: int) -> int:
-    """Section 4.1: nonce_generate."""
-    return hash_to_number(CONTEXT, b"nonce", randomness, encode(share))
-
-
 def interpolate(signer: int, signers: list[int]) -> int:
     """Section 4.2: derive_interpolating_value."""
     numerator = denominator = 1
