@@ -24,6 +24,7 @@ TOP = 'organisation = "acme"'
             "[terms]",
             '[terms]\nveto_window = "0s"\ndeadline = "8bh"\nreport_within = "90m"\nmax_extensions = 0',
         ),
+        ("[terms]", '[sources]\nwidget = "github.com/acme/widget@refs/tags/v*"\n[terms]'),
         ("pat = []", 'pat = ["on.call", "everyone"]\n"p.t" = []'),
     ],
 )
@@ -78,6 +79,9 @@ def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
         ('"2d"', '"2bd"', "rule 3, lasts: this runs by the clock"),
         ("[terms]", '[terms]\ndeadline = "soon"', "terms.deadline: write a time such as"),
         ("[terms]", "[terms]\nagents = []", "terms.agents is not a known field"),
+        ("[terms]", '[sources]\nwidget = "https://github.com/a/b"\n[terms]', "write the source of widget"),
+        ("[terms]", '[sources]\nwidget = "github.com/a/b.git"\n[terms]', "write the source of widget"),
+        ("[terms]", '[sources]\nother = "github.com/a/b"\n[terms]', "[sources] names other"),
         ("[calendar]", '[calendar]\nzones = "UTC"', "calendar.zones is not a known field"),
         ("[calendar]", '[calendar]\nzone = "Mars/Olympus"', "there is no time zone Mars/Olympus"),
         (TOP, f'{TOP}\nexpires = "next year"', "expires: write a date like"),

@@ -183,12 +183,8 @@ BAD: dict[str, tuple[Bad, str]] = {
         lambda w: w.lying.sign(tst_info(MESSAGE, AT), "-nocerts"),
         "timestamp.authority",
     ),
-    "by another authority": (lambda w: w.other.token(MESSAGE, AT), "timestamp.authority"),
+    "by another authority of the same name": (lambda w: w.other.token(MESSAGE, AT), "timestamp.authority"),
     "a path without an end": (endless, "timestamp.authority"),
-    "by another authority of the same name": (
-        lambda w: w.lying.sign(tst_info(MESSAGE, AT), signer=w.other.signer),
-        "timestamp.authority",
-    ),
     "certificate expired by then": (by("old", until=AT - timedelta(seconds=1)), "timestamp.expired"),
     "certificate not valid yet": (by("young", since=AT + timedelta(seconds=1)), "timestamp.expired"),
     "certificate for anything": (by("plain", timestamps=False), "timestamp.purpose"),

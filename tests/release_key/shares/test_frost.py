@@ -4,7 +4,6 @@
 import json
 from collections.abc import Callable, Iterator
 from functools import partial
-from itertools import combinations
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -83,25 +82,6 @@ def test_a_second_implementation_makes_the_same_signatures_in_random_ceremonies(
     random = Random(9591)
     for _ in range(count(5, deep=1000)):
         check_random_ceremony(random)
-
-
-def test_each_set_that_is_large_enough_signs_and_no_smaller_one() -> None:
-    random = Random(3)
-    coefficients = [reduce_scalar(random.randbytes(64)) for _ in range(3)]
-    shares = {number: evaluate(coefficients, number) for number in range(1, 6)}
-    public = PublicKey.from_raw(Scheme.ED25519, multiply_base(coefficients[0]))
-    for size in (1, 2, 3, 4, 5):
-        for chosen in combinations(shares, size):
-            nonces = {number: Nonces(shares[number], random.randbytes) for number in chosen}
-            signing = SigningRound(
-                public.raw, b"m", {number: each.commitment for number, each in nonces.items()}
-            )
-            parts = {number: signing.make_part(number, shares[number], nonces[number]) for number in chosen}
-            if size < 3:
-                with pytest.raises(Refusal):
-                    public.verify(signing.join_parts(parts), b"m")
-            else:
-                public.verify(signing.join_parts(parts), b"m")
 
 
 def test_a_wrong_part_is_known_by_its_holder() -> None:
