@@ -42,6 +42,7 @@ def forgeries() -> dict[str, list[Item]]:
     office = released("1.0")
     page = office.page()
     first, *middle, last = page.entries
+    by_stranger = sign_checkpoint(office.state.checkpoint, secret("bob"))
     office.change(log=witnessed_log(origin="acme/2"))
     return {
         "nothing": [],
@@ -51,10 +52,7 @@ def forgeries() -> dict[str, list[Item]]:
         "no entry at all": [replace(page, entries=(first, b"junk"))],
         "another time": [replace(page, entries=(first, *middle, last.replace(b"09:01:00", b"09:01:01")))],
         "more than is signed": [page, replace(page, entries=(last,), checkpoint=b"")],
-        "a stranger's checkpoint": [
-            replace(office.page(), checkpoint=b""),
-            replace(page, checkpoint=sign_checkpoint(office.state.checkpoint, secret("bob"))),
-        ],
+        "a stranger's checkpoint": [replace(page, checkpoint=by_stranger)],
         "an unsigned old log": [replace(page, checkpoint=b""), office.page()],
         "another root": [AuditedOffice(root=replace(ROOT, organisation="acme", notes={"other": 1})).page()],
     }

@@ -24,6 +24,8 @@ from quorumseal_addons.forges.messages import GateEvent, draw_message
 from tests.forges.stage.github import GitHubDouble, make_app_key, served
 from tests.forges.stage.gitlab import GitLabDouble
 from tests.forges.stage.story import LOGINS, PromptThread, Story, add_gate_settings, build, states
+from tests.images.small_image import small_image
+from tests.images.small_registry import small_registry
 from tests.stage.agents import open_laptops
 from tests.stage.documents import HOUR, need, rule
 from tests.stage.office import ASKERS, TERMS
@@ -138,9 +140,8 @@ def test_approvers_find_the_files_of_an_open_request_also_after_its_job_ran_agai
 
 
 def test_the_images_that_a_build_names_are_approved_with_its_files(story: Story) -> None:
-    lacking = "a build's images, for want of the add-on images"
-    image = pytest.importorskip("tests.images.small_image", reason=lacking).small_image()
-    with pytest.importorskip("tests.images.small_registry", reason=lacking).small_registry() as registry:
+    image = small_image()
+    with small_registry() as registry:
         image.place(registry, "candidate")
         run = story.forge.push_tag(
             "v1.0", {"images.txt": f"{registry.host}/widget:1.0@{image.digest}\n".encode()}
@@ -155,7 +156,6 @@ def test_the_images_that_a_build_names_are_approved_with_its_files(story: Story)
 
 @pytest.mark.inspected
 def test_approvers_see_the_job_and_whether_its_workflow_has_changed(story: Story) -> None:
-    pytest.importorskip("quorumseal_addons.inspect", reason="a job's review, for want of the add-on inspect")
     story.push()
     story.approve()
     story.look()

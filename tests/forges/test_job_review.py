@@ -109,7 +109,7 @@ def test_the_review_shows_who_pushed_which_commit_and_hours_later_all_approve(
 @pytest.mark.parametrize("who", ["bob", "ci"])
 def test_neither_whoever_pushed_nor_the_jobs_machine_approves(acme: Acme, who: str) -> None:
     acme.ask()
-    acme.people.refused(who, "approve widget@1.0 --yes")
+    assert acme.people.refused(who, "approve widget@1.0 --yes").code == "decision.requester"
 
 
 @pytest.mark.parametrize(

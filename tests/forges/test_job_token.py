@@ -68,7 +68,7 @@ def test_a_token_names_the_person_and_the_commit(forge: str) -> None:
             "gitlab.com/evil/x//.gitlab-ci.yml@refs/tags/v1.0",
             "another workflow",
         ),
-        ("gitlab", "ci_config_ref_uri", None, "token"),
+        ("gitlab", "ci_config_ref_uri", None, "another workflow"),
         ("gitlab", "user_id", "666", "nobody's"),
     ],
 )

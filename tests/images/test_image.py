@@ -192,9 +192,17 @@ def test_a_configuration_that_is_not_that_of_its_platform(
 def test_a_platform_that_is_there_twice_or_too_often_is_refused(registry: SmallRegistry) -> None:
     made = small_image()
     entry = {**described(made.manifests[0].data, MANIFEST), "platform": {"os": "linux"}}
-    for listed in ([entry] * 2, [], [entry] * (2 * MAX_PLATFORMS + 1)):
+    variants = (
+        {"os": "linux", "architecture": "amd64", "variant": f"v{n}"} for n in range(MAX_PLATFORMS + 1)
+    )
+    for listed, says in (
+        ([entry] * 2, "this one 2"),
+        ([], "this one 0"),
+        ([{**entry, "platform": each} for each in variants], "this one 65"),
+        ([entry] * (2 * MAX_PLATFORMS + 1), "lists 129 manifests"),
+    ):
         small_image(index={"manifests": listed}).place(registry, "1.0")
-        with refuses("image.malformed"):
+        with refuses("image.malformed", match=says):
             inspect_image(registry.repository(), "1.0")
 
 

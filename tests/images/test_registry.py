@@ -5,7 +5,6 @@ import json
 import socket
 from base64 import b64encode
 from collections.abc import Iterator
-from time import monotonic
 
 import pytest
 
@@ -82,10 +81,11 @@ def test_an_endless_answer_is_cut_off(registry: SmallRegistry) -> None:
 
 
 def test_a_registry_that_is_down_or_silent_is_not_waited_for(registry: SmallRegistry) -> None:
-    began = monotonic()
     with refuses("image.unreachable", match="does not answer as a registry"):
         Repository(read_reference("127.0.0.1:9/widget"), seconds=1).fetch_manifest("1.0")
-    assert monotonic() - began < 10
+    registry.lies["GET /v2/widget/manifests/1.0"] = Reply(pause_seconds=5)
+    with refuses("image.unreachable", match="in time"):
+        registry.repository(seconds=0.1).fetch_manifest("1.0")
     registry.lies["GET /v2/widget/manifests/1.0"] = Reply(503)
     with refuses("image.unreachable", match="status 503"):
         registry.repository().fetch_manifest("1.0")

@@ -5,6 +5,7 @@ import os
 import socket
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -25,7 +26,7 @@ def confined(work: Callable[[], bytes], seconds: float = 60) -> bytes:
         pytest.param(Path(__file__).read_bytes, id="opens a file"),
         pytest.param(socket.socket, id="reaches the network"),
         pytest.param(os.fork, id="starts a process"),
-        pytest.param(lambda: os.kill(1, 0), id="signals a process"),
+        pytest.param(partial(os.kill, os.getpid(), 0), id="signals a process"),
         pytest.param(lambda: os.write(1, b"{}"), id="answers for the inspector"),
         pytest.param(lambda: bytes(300 << 20), id="takes all memory"),
     ],

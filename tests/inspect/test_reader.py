@@ -321,7 +321,6 @@ def test_what_hides_is_named(trick: str, data: bytes, field: str, names: tuple[s
         ("MAX_UNPACKED_BYTES", 1 << 20, zstd(bytes(3 << 20)), "unpacks to more than"),
         ("MAX_FILES", 2, tgz(*(entry(f"d/{number}") for number in range(3))), "more than 2 files"),
         ("MAX_NAMES_BYTES", 9, tgz(*(entry(f"d/{number}") for number in range(5))), "names are longer"),
-        ("MAX_SECONDS", 0, tgz(entry("d/a", "a")), "takes too long"),
     ],
     ids=lambda row: row[0],
 )
@@ -329,8 +328,12 @@ def test_a_bomb_ends_at_a_limit(
     limit: str, most: int, data: bytes, says: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as patch:
-        patch.setattr(unpacking, limit, most, raising=False)
-        assert says in read(data, seconds=0 if limit == "MAX_SECONDS" else 30).incomplete
+        patch.setattr(unpacking, limit, most)
+        assert says in read(data).incomplete
+
+
+def test_reading_ends_when_its_time_is_up() -> None:
+    assert "takes too long" in read(tgz(entry("d/a", "a")), seconds=0).incomplete
 
 
 def test_without_its_library_zstd_says_what_to_install(monkeypatch: pytest.MonkeyPatch) -> None:

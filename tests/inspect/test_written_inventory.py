@@ -56,7 +56,7 @@ def _changed(old: bytes, new: bytes) -> bytes:
     "defect, data",
     [
         ("nothing", b""),
-        ("another form", zlib.compress(b"quorumseal inventory 2\n")),
+        ("another form", _changed(b"inventory 2", b"inventory 1")),
         ("cut off", write_inventory(FULL)[:-9]),
         ("something follows the packed bytes", write_inventory(FULL) + b"x"),
         ("something follows the last file", zlib.compress(zlib.decompress(write_inventory(FULL)) + b"x")),

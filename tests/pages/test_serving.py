@@ -93,7 +93,12 @@ def test_only_reading_is_let_in_and_every_answer_has_the_headers(
     answer = month.get(path, method)
     assert (answer.status, "<script>" in answer.html, answer.headers["Server"]) == (status, False, None)
     assert {name: answer.headers[name] for name in HEADERS} == HEADERS
-    assert answer.headers["Cache-Control"] == "no-store"
+    assert (answer.headers["Cache-Control"], answer.headers["X-Content-Type-Options"]) == (
+        "no-store",
+        "nosniff",
+    )
+    policy = answer.headers["Content-Security-Policy"].split("; ")
+    assert {"default-src 'none'", "script-src 'self'", "frame-ancestors 'none'"} <= set(policy)
 
 
 @pytest.mark.parametrize(

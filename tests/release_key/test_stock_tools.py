@@ -70,6 +70,7 @@ def test_a_stock_tool_accepts_an_approved_release_and_no_other_bytes_or_key(
     pin(label, tmp_path)
     assert accepts(line, tmp_path)
     (tmp_path / FILE).write_bytes(b"evil")
+    assert not accepts(line, tmp_path)
     sums = tmp_path / "SHA256SUMS"
     sums.write_text(f"{subject(FILE, b'evil').digest.sha256.hex()}  {FILE}\n")
     assert not accepts(line, tmp_path)

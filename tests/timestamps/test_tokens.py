@@ -145,9 +145,9 @@ def crowded(w: Authorities) -> bytes:
     return der.encode_der(der.SEQUENCE, der.encode_der(*kind) + inner)
 
 
-def endless(w: Authorities) -> bytes:
-    """Return a token whose certificates lead on and on."""
-    above, files = w.other.root, []
+def roundabout(w: Authorities) -> bytes:
+    """Return a token whose certificates lead to the right root, but over six others."""
+    above, files = w.lying.root, []
     for number in range(6):
         above = certify(w.folder, f"step{number}", above, timestamps=None)
         files.append(above.pem.read_text())
@@ -162,7 +162,7 @@ BAD: dict[str, tuple[Bad, str]] = {
     "another document": (lambda w: w.lying.root.pem.read_bytes(), "timestamp.malformed"),
     "cut short": (lambda w: good(w)[:-1], "timestamp.malformed"),
     "trailing byte": (lambda w: good(w) + b"\0", "timestamp.malformed"),
-    "too large": (lambda w: good(w) + b"\0" * MAX_ANSWER_BYTES, "timestamp.malformed"),
+    "too large": (told(nonce=256**MAX_ANSWER_BYTES), "timestamp.malformed"),
     "other bytes": (lambda w: w.lying.token(b"another approval", AT), "timestamp.imprint"),
     "another hash function": (told(algorithm=SHA512), "timestamp.algorithm"),
     "signed over SHA-1": (
@@ -184,7 +184,7 @@ BAD: dict[str, tuple[Bad, str]] = {
         "timestamp.authority",
     ),
     "by another authority of the same name": (lambda w: w.other.token(MESSAGE, AT), "timestamp.authority"),
-    "a path without an end": (endless, "timestamp.authority"),
+    "a path that is too long": (roundabout, "timestamp.authority"),
     "certificate expired by then": (by("old", until=AT - timedelta(seconds=1)), "timestamp.expired"),
     "certificate not valid yet": (by("young", since=AT + timedelta(seconds=1)), "timestamp.expired"),
     "certificate for anything": (by("plain", timestamps=False), "timestamp.purpose"),

@@ -90,9 +90,11 @@ def test_a_former_quorum_gets_no_approval_under_a_policy_that_has_expired(
     assert (phone.buttons, "Its policy has expired" in phone.words) == (["Reject…"], True)
 
 
-@pytest.mark.parametrize("more", [b'"action":"hold",', b'"aaa":1,'])
+@pytest.mark.parametrize(
+    ("more", "says"), [(b'"action":"hold",', "another request"), (b'"aaa":1,', "cannot show all")]
+)
 def test_the_page_signs_for_no_request_that_it_cannot_show_whole(
-    more: bytes, acme: Relayed, phone: Phone
+    more: bytes, says: str, acme: Relayed, phone: Phone
 ) -> None:
     asked = acme.start()
     payload = write_payload(asked).replace(b'"action"', more + b'"action"')
@@ -100,7 +102,7 @@ def test_the_page_signs_for_no_request_that_it_cannot_show_whole(
     headers = {"access-control-allow-origin": PAGE}
     phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
     assert phone.open(f"{PAGE}/#{digest_of(payload)[7:]}/pia") == "Nothing to sign here"
-    assert "another request" in phone.words or "cannot show all" in phone.words
+    assert says in phone.words
 
 
 def test_hiding_the_alarming_approval_is_a_warning_and_showing_one_twice_no_help(
