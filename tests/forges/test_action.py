@@ -155,7 +155,7 @@ def publish_while_it_sleeps(site: Site, folder: Path) -> None:
     [
         ("9", ARTIFACT, 0, 4),
         ("9", b"replaced", REFUSED, 4),
-        ("0", ARTIFACT, 1, 0),
+        ("0", ARTIFACT, 5, 0),
         ("a[$(sleep)]", ARTIFACT, 2, 0),
     ],
 )
