@@ -7,7 +7,7 @@ import tarfile
 
 import pytest
 
-from tests.stage.served import wait_until
+from tests.stage.desk import eventually
 from tests.stage.team import OPERATOR, Team
 from tests.stage.vault import TOKEN, Vault
 
@@ -61,9 +61,9 @@ def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: Team, vault: V
     published = team.machine(OPERATOR) / "web" / "widget@1.0.signatures"
     with vault.sealed():
         team.release("1.0")
-        wait_until(lambda: "is sealed" in team.run(OPERATOR, "doctor", ends=None).text)
+        eventually(lambda: "is sealed" in team.run(OPERATOR, "doctor", ends=None).text)
         assert not published.exists()
-    wait_until(published.exists)
+    eventually(published.exists)
     check = ["openssl", "dgst", "-sha256", "-verify", str(public), "-signature", "SHA256SUMS.sig"]
     subprocess.run([*check, "SHA256SUMS"], cwd=published, check=True)
 

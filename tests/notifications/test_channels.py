@@ -24,7 +24,8 @@ from quorumseal.value import replace
 from quorumseal_addons.notifications.notification import Channel, Message, Notification, NotTakenError
 from quorumseal_addons.notifications.settings import read_settings
 from tests.notifications.stage import mail_receiver, web_receiver
-from tests.stage.served import Served, wait_until
+from tests.stage.desk import eventually
+from tests.stage.served import Served
 from tests.stage.table import for_each_row
 
 SECRETS = [f"whsec_{b64encode(bytes([each]) * 24).decode()}" for each in range(3)]
@@ -187,10 +188,10 @@ def test_a_receiver_that_hangs_holds_up_no_other(tmp_path: Path, database_url: s
             settings.write_text(f"[notifications.chat]\n{SLACK}\n[notifications.mail]\n{MAIL}{server}")
             served.ask()
             (service,) = start_services(["quorumseal_addons.notifications.service"], host, stop)
-            wait_until(lambda: hanging.got and mail.mails)
+            eventually(lambda: hanging.got and mail.mails)
             served.link("bob").put_proposal(served.propose("bob"))
             served.ask("2.0")
-            wait_until(lambda: len(mail.mails) == 3)
+            eventually(lambda: len(mail.mails) == 3)
             stop.set()
         service.join()
     assert {each["Subject"] for each in mail.mails} == {

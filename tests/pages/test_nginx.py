@@ -17,7 +17,8 @@ import pytest
 from coordinator.publication.publisher import Publisher
 from coordinator.server.host import CoordinatorHost
 from quorumseal.seams.host import start_services
-from tests.stage.served import TLS, Served, wait_until
+from tests.stage.desk import eventually
+from tests.stage.served import TLS, Served
 from tests.stage.team import free_address
 from tests.stage.web import QuietHandler, http_server
 
@@ -57,7 +58,7 @@ def nginx(folder: Path, text: str) -> Iterator[str]:
             [str(NGINX), "-e", f"{folder}/errors", "-c", f"{folder}/nginx.conf"]
         ) as running:
             try:
-                wait_until(lambda: (folder / "pid").exists() or running.poll() is not None)
+                eventually(lambda: (folder / "pid").exists() or running.poll() is not None)
                 assert running.poll() is None, (folder / "errors").read_text()
                 yield address
             finally:
@@ -94,7 +95,7 @@ def test_only_who_has_signed_in_reads_pages_also_by_way_of_the_phones_path(
         (thread,) = start_services(["quorumseal_addons.pages.service"], host, stop)
         served.callback(thread.join)
         served.callback(stop.set)
-        wait_until(lambda: fetch(address, "/size", COOKIE)[0] != 502)
+        eventually(lambda: fetch(address, "/size", COOKIE)[0] != 502)
         for path in (
             "/releases",
             "/releases/widget/1.0",

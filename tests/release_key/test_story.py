@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from tests.stage.served import wait_until
+from tests.stage.desk import eventually
 from tests.stage.team import OPERATOR, Team
 
 
@@ -28,7 +28,7 @@ def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_
 
     team.release("1.0")
     downloads, published = team.machine("consumer"), team.machine(OPERATOR) / "web" / "widget@1.0.signatures"
-    wait_until(published.exists)
+    eventually(published.exists)
     team.publish("widget@1.0")
     shutil.copytree(downloads / published.name, downloads, dirs_exist_ok=True)
     for each in (team.machine("keeper") / "quorumseal-release-key").glob("acme.*"):
@@ -39,4 +39,4 @@ def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_
 
     team.run("alice", "revoke widget@1.0 --why Backdoor. --yes")
     team.run("bob", "approve widget@1.0 --yes")
-    wait_until(lambda: not published.exists())
+    eventually(lambda: not published.exists())

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from quorumseal.seams.calls import AddOnCall
-from tests.stage.served import Served, refusal_of, wait_until
+from tests.stage.desk import eventually
+from tests.stage.served import Served, refusal_of
 
 
 @pytest.fixture
@@ -35,13 +36,13 @@ def test_a_call_waits_for_its_answer_until_its_time_is_over_or_the_coordinator_s
     served.handlers["wait"], link = wait, served.link("bob")
     with ThreadPoolExecutor() as threads:
         waiting = threads.submit(link.call_add_on, "wait", b"", wait_seconds=60)
-        wait_until(lambda: answers)
+        eventually(lambda: answers)
         assert link.call_add_on("wait", b"") == b""
         assert answers[1].cancelled()
         answers[0].set_result(b"now")
         assert waiting.result() == b"now"
         waiting = threads.submit(link.call_add_on, "wait", b"", wait_seconds=60)
-        wait_until(lambda: answers[2:])
+        eventually(lambda: answers[2:])
         served.api.close()
         assert refusal_of(waiting.result).code == "coordinator.unreachable"  # at this address, and at once
         assert answers[2].cancelled()

@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A coordinator in this process, on loopback and the real clock, with the people of ``office``."""
 
-import time
 from collections.abc import Callable
 from contextlib import ExitStack, closing
 from datetime import UTC, datetime
@@ -170,12 +169,6 @@ def ask_raw(
         code = wire.Refusal.FromString(dict(trailers).get(REFUSAL_TRAILER, b"")).code
         raise Refusal(code, status=error.code().name) from None
     return answer
-
-
-def wait_until(holds: Callable[[], object]) -> None:
-    """Wait for another thread; the test's own timeout ends it."""
-    while not holds():
-        time.sleep(0.01)
 
 
 def enrolment_of(label: str, voucher: PrivateKey, **changes: str | None) -> Envelope:

@@ -23,9 +23,10 @@ from quorumseal.seams.host import start_services
 from quorumseal_addons.timestamps import der
 from quorumseal_addons.timestamps.delivery import Authority, make_files
 from quorumseal_addons.timestamps.tokens import write_question
+from tests.stage.desk import eventually
 from tests.stage.documents import ARTIFACT
 from tests.stage.downloads import Downloads
-from tests.stage.served import Served, wait_until
+from tests.stage.served import Served
 from tests.timestamps.authorities import LyingAuthority, RealAuthority, openssl, openssl_needed
 
 pytestmark = openssl_needed
@@ -47,12 +48,12 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
         (service,) = start_services(["quorumseal_addons.timestamps.service"], host, stop)
         asked = served.approve(served.ask())
         served.witness()
-        wait_until(publisher.obstacles)
+        eventually(publisher.obstacles)
         published = host.published(asked.digest)
         assert published.places
         assert "gives no timestamp (status 503)" in published.undelivered[0].trouble
         real.status = 200
-        wait_until((web / ANSWER).exists)
+        eventually((web / ANSWER).exists)
         stop.set()
         service.join()
         with host.log() as (_, history):

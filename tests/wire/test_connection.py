@@ -21,8 +21,9 @@ from quorumseal.wire.invitations import certificate_fingerprint
 from quorumseal.wire.link import Link
 from quorumseal.wire.refusals import REFUSAL_TRAILER, write_refusal
 from quorumseal.wire.v1 import coordinator_pb2 as wire
+from tests.stage.desk import eventually
 from tests.stage.keys import secret
-from tests.stage.served import TLS, refusal_of, wait_until
+from tests.stage.served import TLS, refusal_of
 
 FILE = Attachment(data=bytes(20))
 NOBODY = "127.0.0.1:1"
@@ -167,7 +168,7 @@ def test_closing_ends_a_call_that_waits_and_all_after_it(liar: Liar) -> None:
     with ThreadPoolExecutor() as pool:
         with liar.link(STALL, patience=600) as link:
             page = pool.submit(link.read_log, None, 0, wait_seconds=60)
-            wait_until(lambda: liar.calls)
+            eventually(lambda: liar.calls)
         assert refusal_of(page.result, 30).code == refusal_of(read, link).code == "coordinator.unreachable"
 
 

@@ -13,8 +13,9 @@ from quorumseal.rules.notes import DecisionNotes, Evidence
 from quorumseal.value import replace
 from quorumseal.wire.messages import read_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
+from tests.stage.desk import eventually
 from tests.stage.documents import names, sign
-from tests.stage.served import Served, ask_raw, now, refusal_of, wait_until
+from tests.stage.served import Served, ask_raw, now, refusal_of
 
 
 def attached(size: int, filling: bytes = b"x") -> Attachment:
@@ -110,7 +111,7 @@ def test_a_reader_waits_for_news_without_a_thread_or_a_turn(served: Served) -> N
     with ThreadPoolExecutor(len(links)) as pool:
         threads = threading.active_count()
         pages = [pool.submit(each.read_log, origin, size, wait_seconds=60) for each in links]
-        wait_until(lambda: served.api.calls_in_progress == len(links))
+        eventually(lambda: served.api.calls_in_progress == len(links))
         assert threading.active_count() <= threads + len(links)
         served.ask()
         assert [len(each.result(30).entries) for each in pages] == [1] * len(links)

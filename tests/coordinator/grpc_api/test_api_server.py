@@ -9,9 +9,10 @@ from coordinator.process.server_certificate import make_self_signed
 from coordinator.publication.publisher import Publisher
 from quorumseal.wire.connection import connect
 from quorumseal.wire.invitations import SERVER_NAME
+from tests.stage.desk import eventually
 from tests.stage.documents import sign
 from tests.stage.keys import secret
-from tests.stage.served import TLS, Served, refusal_of, wait_until
+from tests.stage.served import TLS, Served, refusal_of
 
 
 @pytest.mark.slow
@@ -23,9 +24,9 @@ def test_a_standby_sends_callers_on_and_serves_them_after_the_other_has_stopped(
         size = first.state.size
         with ThreadPoolExecutor() as pool:
             page = pool.submit(link.read_log, first.state.policy.log.origin, size, wait_seconds=60)
-            wait_until(lambda: first.api.calls_in_progress)
+            eventually(lambda: first.api.calls_in_progress)
             first.close()
-            wait_until(lambda: standby.api.calls_in_progress)
+            eventually(lambda: standby.api.calls_in_progress)
             link.submit(sign(standby.draft("2.0"), "rita"), ())
             assert (page.result().start, len(page.result().entries)) == (size, 1)
 
@@ -34,7 +35,7 @@ def test_a_stop_ends_the_calls_that_wait(served: Served) -> None:
     link, state = served.link("dan"), served.state
     with ThreadPoolExecutor() as pool:
         page = pool.submit(link.read_log, state.policy.log.origin, state.size, wait_seconds=60)
-        wait_until(lambda: served.api.calls_in_progress)
+        eventually(lambda: served.api.calls_in_progress)
         served.api.close()
         assert refusal_of(page.result).facts["cause"] == "coordinator.closing"
     assert not served.api.is_alive

@@ -20,8 +20,9 @@ from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import Evidence
 from quorumseal.wire.messages import SERVICE, write_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
+from tests.stage.desk import eventually
 from tests.stage.documents import sign
-from tests.stage.served import Served, ask_raw, refusal_of, token_of, wait_until
+from tests.stage.served import Served, ask_raw, refusal_of, token_of
 
 METHODS = [each.name for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods]
 
@@ -107,12 +108,12 @@ def test_a_defect_reveals_nothing_and_the_running_log_repeats_nothing_sent(
 def test_a_member_who_sends_only_headers_uses_up_their_own_calls_alone(tmp_path: Path) -> None:
     with Served(str(tmp_path / "database"), calls=16 * 6) as served:
         silent = open_silent_calls(served, 6, token_of("dan"))
-        wait_until(lambda: served.api.calls_in_progress == 6)
+        eventually(lambda: served.api.calls_in_progress == 6)
         assert refusal_of(ask_raw, served, "GetPolicy", b"").code == "coordinator.busy"
         served.approve(served.ask())
         for each in silent:
             each.cancel()
-        wait_until(lambda: served.api.calls_in_progress == 0)
+        eventually(lambda: served.api.calls_in_progress == 0)
         assert served.link("dan").read_log(None, 0).entries
 
 
@@ -128,7 +129,7 @@ def test_more_strangers_than_there_are_calls_keep_no_member_out(tmp_path: Path) 
         strangers: list[Any] = []
         for _ in range(5):
             strangers.extend(open_silent_calls(served, 8, ()))
-            wait_until(lambda: sum(not each.done() for each in strangers) == 8)
+            eventually(lambda: sum(not each.done() for each in strangers) == 8)
         served.approve(served.ask())
         assert sum(not each.done() for each in strangers) == 8, "those wait for their refusal"
 
@@ -144,10 +145,10 @@ def test_answers_that_nobody_reads_do_not_pile_up(tmp_path: Path, monkeypatch: p
         asked = wire.GetAttachmentRequest(digests=[file.digest], with_large=True).SerializeToString()
         call: Any = served.channel(("grpc.http2.bdp_probe", 0)).unary_stream(f"/{SERVICE}/GetAttachment")
         sloths = [call(asked, metadata=token_of("dan")) for _ in range(8)]
-        wait_until(lambda: served.api.calls_in_progress == len(sloths) and len(made) >= 4)
+        eventually(lambda: served.api.calls_in_progress == len(sloths) and len(made) >= 4)
         assert served.link("bob").get_attachments([file.digest])
         assert len(made) == 4 + 2, "dan's turns, and bob's two calls"
-        wait_until(lambda: served.api.calls_in_progress == 0)
+        eventually(lambda: served.api.calls_in_progress == 0)
 
 
 @pytest.mark.slow
@@ -162,7 +163,7 @@ def test_a_caller_who_hangs_up_queues_no_more_work_than_they_have_turns(
     call: Any = served.channel().unary_unary(f"/{SERVICE}/Start")
     for _ in range(12):
         assert call.future(asked, 0.05, token_of("dan")).code() is grpc.StatusCode.DEADLINE_EXCEEDED
-    wait_until(lambda: served.api.calls_in_progress == 0)
+    eventually(lambda: served.api.calls_in_progress == 0)
     is_free.set()
     served.writer.run(lambda _: None).result()
     assert queued.call_count <= 4 + 2 + 3, "dan's, this test's, and membership's"

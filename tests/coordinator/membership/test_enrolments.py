@@ -11,10 +11,11 @@ from quorumseal.rules.proposals import open_enrolment
 from quorumseal.rules.terms import AgentKey
 from quorumseal.value import replace
 from quorumseal.wire.connection import fetch_certificate, fetch_needs_signing_key
+from tests.stage.desk import eventually
 from tests.stage.documents import DAY, signer
 from tests.stage.keys import key, secret
 from tests.stage.office import POLICY, TERMS
-from tests.stage.served import TLS, Served, enrolment_of, now, refusal_of, wait_until
+from tests.stage.served import TLS, Served, enrolment_of, now, refusal_of
 
 
 def enrolled(served: Served) -> list[tuple[str, object]]:
@@ -165,9 +166,9 @@ def test_a_running_coordinator_notices_a_withdrawal_and_tells_a_waiting_call_no_
     erin, origin = served.link("erin"), served.state.policy.log.origin
     with ThreadPoolExecutor() as pool:
         page = pool.submit(erin.read_log, origin, served.state.size, wait_seconds=60)
-        wait_until(lambda: served.api.calls_in_progress)
+        eventually(lambda: served.api.calls_in_progress)
         withdraw_erin(served)
-        wait_until(lambda: not may_call(served, "erin"))
+        eventually(lambda: not may_call(served, "erin"))
         served.ask()
         assert refusal_of(page.result).code == "caller.unknown"
 

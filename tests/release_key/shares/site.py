@@ -38,9 +38,9 @@ from quorumseal_addons.release_key.signatures import messages_of
 from signer_agent.agent import Agent
 from signer_agent.host import HostingAgent
 from tests.stage.agents import Laptops
+from tests.stage.desk import eventually
 from tests.stage.documents import names
 from tests.stage.keys import secret
-from tests.stage.served import wait_until
 
 HOLDERS = "alice bob carol dan"
 Change = Callable[[HolderAnswer], HolderAnswer | None]
@@ -131,7 +131,7 @@ class Site:
             thread.start()
             self._stack.callback(thread.join)
             self._stack.callback(stop.set)
-            wait_until(calls.__len__)
+            eventually(calls.__len__)
 
     def _hold(
         self, name: str, host: HostingAgent, change: Change, calls: list[Future[bytes]], stop: threading.Event
