@@ -125,11 +125,3 @@ class _DeskClock(LogClock):
 
     def compare_with_database(self, _: object) -> None:
         super().compare_with_database(lambda: self.desk.now)
-
-
-@pytest.fixture
-def desk(database_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Desk]:
-    monkeypatch.setattr("coordinator.writer.writer._TICK_SECONDS", 0.05)
-    made = Desk(database_url, tmp_path)
-    yield made
-    made.stop()

@@ -9,7 +9,6 @@ from tests.stage.team import Team
 
 
 @pytest.fixture
-def site(team: Team, database_url: str, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
-    monkeypatch.delenv("QUORUMSEAL_FOLDER", raising=False)
+def site(team: Team, database_url: str) -> Iterator[Site]:
     with ExitStack() as stack:
         yield Site(team, database_url, stack)

@@ -1,25 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 """What needs no real coordinator."""
 
-from collections.abc import Iterator
-from pathlib import Path
-
 import pytest
 
 from quorumseal.governance.words import fingerprint
 from quorumseal.value import replace
-from tests.stage.agents import open_laptops, write_key
+from tests.stage.agents import write_key
 from tests.stage.documents import signer
 from tests.stage.keys import key
 from tests.stage.people import People
-
-
-@pytest.fixture
-def people(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> Iterator[People]:
-    with open_laptops(tmp_path) as laptops:
-        yield People(laptops, tmp_path / "work", monkeypatch, capsys)
 
 
 def test_nothing_needs_a_key_that_was_rotated_away(people: People) -> None:

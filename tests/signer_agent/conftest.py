@@ -6,12 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.stage.agents import open_laptops
+from tests.stage.agents import Laptops, open_laptops
 from tests.stage.people import People
 
 
-def pytest_configure(config: pytest.Config) -> None:
-    config.addinivalue_line("markers", "policy(**fields): what differs in the policy of the people")
+@pytest.fixture
+def laptops(tmp_path: Path) -> Iterator[Laptops]:
+    with open_laptops(tmp_path) as opened:
+        yield opened
 
 
 @pytest.fixture
