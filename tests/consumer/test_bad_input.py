@@ -9,8 +9,9 @@ import pytest
 from quorumseal.value import replace
 from tests.stage.acme import FIRST, FOUNDERS, ROOT, Acme
 from tests.stage.documents import Governance
-from tests.stage.downloads import BUNDLE, Downloads, Ran, run
+from tests.stage.downloads import BUNDLE, Downloads, run
 from tests.stage.table import for_each_row
+from tests.stage.team import Answer
 
 MALFORMED, UNKNOWN = "format.malformed", "format.unknown"
 LINE = f"widget.tar.gz --bundle {BUNDLE} --status status.json"
@@ -27,7 +28,7 @@ DAMAGE: dict[str, tuple[Callable[[bytes], bytes], str]] = {
 }
 
 
-def check_refused(ran: Ran, exit_code: int, code: str, naming: str) -> None:
+def check_refused(ran: Answer, exit_code: int, code: str, naming: str) -> None:
     assert (ran.exit, ran.out) == (exit_code, "")
     assert ran.text.endswith(f". [{code}]")
     assert naming in ran.text

@@ -15,7 +15,7 @@ from quorumseal_addons.inspect.evidence.forms import read_form
 from scripts.releasing.archives import pack
 from scripts.releasing.components import list_python_packages, write_components
 from scripts.releasing.image import choose_base
-from tests.stage.team import gather
+from tests.stage.team import Team
 
 ROOT = Path(__file__).resolve().parents[2]
 # In place of the build, a program that says what it would have been given.
@@ -94,9 +94,6 @@ def test_the_list_of_components_has_what_is_in_the_image_and_our_inspector_reads
 
 
 @pytest.mark.slow
-def test_the_projects_own_policy_needs_the_rebuilder(tmp_path: Path) -> None:
-    with gather(tmp_path) as team:
-        team.give("alice", ROOT / "docs/examples/releasing/policy.toml")
-        assert (
-            "needs 2 of maintainers and 1 of rebuilders" in team.run("alice", "policy check policy.toml").text
-        )
+def test_the_projects_own_policy_needs_the_rebuilder(team: Team) -> None:
+    team.give("alice", ROOT / "docs/examples/releasing/policy.toml")
+    assert "needs 2 of maintainers and 1 of rebuilders" in team.run("alice", "policy check policy.toml").text

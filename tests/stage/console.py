@@ -2,23 +2,20 @@
 """An operator's commands in this process, where a story of real processes would only be slower."""
 
 import shlex
-from contextlib import closing, redirect_stderr, redirect_stdout
+from contextlib import closing
 from datetime import UTC, datetime
-from io import StringIO
 from pathlib import Path
 from typing import Final
 
 from coordinator.server.settings import CoordinatorSettings, Folder, read_settings
 from coordinator.storage.engines import Engines
 from coordinator.storage.location import remember_location
-from quorumseal.cli.main import main
-from quorumseal.keys.key_files import write_key_file
-from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
 from quorumseal.proofs.strict_json.values import cut_to_milliseconds
 from quorumseal.wire.link import LogPage
-from quorumseal.wire.parcels import write_parcel
+from quorumseal.wire.parcels import Item, write_parcel
+from tests.stage.agents import write_key
 from tests.stage.documents import DAY
-from tests.stage.keys import secret
+from tests.stage.downloads import run
 from tests.stage.office import Office
 from tests.stage.team import Answer
 
@@ -28,8 +25,7 @@ FOLDER: Final = Path("quorumseal-coordinator")
 
 def type_in(line: str, *, ends: int | None = 0) -> Answer:
     """Run ``quorumseal LINE`` in the present folder."""
-    with redirect_stdout(StringIO()) as out, redirect_stderr(StringIO()) as err:
-        answer = Answer(main(shlex.split(line)), out.getvalue(), err.getvalue())
+    answer = run(Path(), *shlex.split(line))
     assert ends in (None, answer.exit), answer.text
     return answer
 
@@ -54,21 +50,23 @@ def office_of_yesterday() -> Office:
     return office
 
 
+def log_of(office: Office) -> list[Item]:
+    entries, origin = tuple(each.entry.data for each in office.store.entries), office.state.policy.log.origin
+    return [LogPage(origin=origin, start=0, entries=entries, checkpoint=office.checkpoint(), is_last=True)]
+
+
 def copy_log(office: Office, name: str) -> str:
     """Write what ``fetch --log`` would."""
-    entries, origin = tuple(each.entry.data for each in office.store.entries), office.state.policy.log.origin
-    page = LogPage(origin=origin, start=0, entries=entries, checkpoint=office.checkpoint(), is_last=True)
-    write_parcel(name, [page])
+    write_parcel(name, log_of(office))
     return name
 
 
 def set_up_founded(options: str = "") -> Office:
     """Make the folder of a coordinator that has an office's log, and its key."""
     set_up(options)
-    office, key = office_of_yesterday(), secret("log")
-    assert isinstance(key, Ed25519PrivateKey)
+    office = office_of_yesterday()
     (FOLDER / "log.key").unlink()
-    write_key_file(str(FOLDER / "log.key"), key, None)
+    write_key(FOLDER / "log.key", "log")
     type_in(f"coordinator restore {copy_log(office, 'first.parcel')}")
     return office
 

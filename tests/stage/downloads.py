@@ -2,7 +2,6 @@
 """A consumer's folder, and the command run in it."""
 
 import io
-import json
 import shlex
 from contextlib import chdir, redirect_stderr, redirect_stdout
 from pathlib import Path
@@ -10,32 +9,18 @@ from typing import Any, Final
 
 from quorumseal.cli.main import main
 from quorumseal.kernel.documents import write_file
-from quorumseal.value import Value, replace
+from quorumseal.value import replace
 from tests.stage.acme import Acme
 from tests.stage.documents import ARTIFACT, GOOD
+from tests.stage.team import Answer
 
 BUNDLE: Final = "widget@1.0.quorumseal.json"
 
 
-class Ran(Value):
-    exit: int
-    out: str
-    err: str
-
-    @property
-    def json(self) -> Any:
-        return json.loads(self.out)
-
-    @property
-    def text(self) -> str:
-        """Both streams as one line, wherever they were wrapped."""
-        return " ".join(f"{self.out} {self.err}".split())
-
-
-def run(folder: Path, *words: str) -> Ran:
+def run(folder: Path, *words: str) -> Answer:
     with chdir(folder), redirect_stdout(io.StringIO()) as out, redirect_stderr(io.StringIO()) as err:
         code = main(words)
-    return Ran(exit=code, out=out.getvalue(), err=err.getvalue())
+    return Answer(code, out.getvalue(), err.getvalue())
 
 
 class Downloads:
@@ -57,10 +42,10 @@ class Downloads:
     def trust(self, **changes: Any) -> None:
         self.put("trust.json", write_file(replace(self.acme.trust, **changes)))
 
-    def run(self, line: str) -> Ran:
+    def run(self, line: str) -> Answer:
         return run(self.folder, *shlex.split(line), "--at", self.acme.now.isoformat())
 
-    def verify(self, line: str = ARTIFACT) -> Ran:
+    def verify(self, line: str = ARTIFACT) -> Answer:
         return self.run(f"verify {line} --trust trust.json")
 
     def answer(self, line: str = ARTIFACT) -> tuple[int, str | None]:

@@ -43,6 +43,7 @@ from tests.stage.keys import owner, secret
 from tests.stage.office import ROLES, founding, proposal_of
 
 TLS = make_self_signed([SERVER_NAME])
+METHODS = [each.name for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods]
 
 
 def now() -> datetime:

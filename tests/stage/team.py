@@ -136,6 +136,11 @@ class Team:
         copy.write_bytes(file.read_bytes())
         return copy
 
+    def carry_log(self, by: str, to: str) -> str:
+        """Carry a member's copy of the log to a machine, and return the file's name."""
+        self.run(by, f"fetch --log {by}.parcel")
+        return self.give(to, self.machine(by) / f"{by}.parcel").name
+
     def build(self, version: str, content: str = "") -> str:
         """Put a build of widget on every machine, and return its name."""
         name = f"widget-{version}.tar.gz"

@@ -8,11 +8,8 @@ import pytest
 
 from coordinator.grpc_api.callers import network_of
 from quorumseal.wire.call_tokens import CALL_HEADER, CallToken
-from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.stage.keys import secret
-from tests.stage.served import Served, ask_raw, now, refusal_of, token_of
-
-METHODS = [each.name for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods]
+from tests.stage.served import METHODS, Served, ask_raw, now, refusal_of, token_of
 
 
 @pytest.mark.slow

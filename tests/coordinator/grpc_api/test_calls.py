@@ -22,9 +22,7 @@ from quorumseal.wire.messages import SERVICE, write_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.stage.desk import eventually
 from tests.stage.documents import sign
-from tests.stage.served import Served, ask_raw, refusal_of, token_of
-
-METHODS = [each.name for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods]
+from tests.stage.served import METHODS, Served, ask_raw, refusal_of, token_of
 
 
 def open_silent_calls(served: Served, number: int, token: tuple[tuple[str, str], ...]) -> list[Any]:

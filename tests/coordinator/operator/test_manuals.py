@@ -16,13 +16,6 @@ ROOT = Path(__file__).parents[3]
 MANUAL = (ROOT / "docs/manuals/operator.md").read_text()
 
 
-def copy_logs(team: Team, names: str, to: str) -> str:
-    for name in names.split():
-        team.run(name, f"fetch --log {name}.parcel")
-        team.give(to, team.machine(name) / f"{name}.parcel")
-    return " ".join(f"{name}.parcel" for name in names.split())
-
-
 def test_the_manual_names_every_setting_and_every_metric() -> None:
     assert [name for name in CoordinatorSettings.__fields__ if f"`{name}`" not in MANUAL] == ["folder"]
     sources = "".join((ROOT / f"coordinator/{each}/metrics.py").read_text() for each in ("process", "server"))
@@ -42,7 +35,7 @@ def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_cop
     assert team.run(OPERATOR, "coordinator restore monday.backup --json").json["waits"]
     team.serve()
     assert "restored or moved" in team.run(OPERATOR, "doctor", ends=3).text
-    team.run(OPERATOR, f"coordinator restore {copy_logs(team, 'carol', OPERATOR)}")
+    team.run(OPERATOR, f"coordinator restore {team.carry_log('carol', OPERATOR)}")
     eventually((folder / "published/widget@1.0.quorumseal.json").exists)
 
     team.run(OPERATOR, "coordinator rotate-key")
@@ -96,7 +89,7 @@ def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_i
     team.stop()
     shutil.rmtree(team.machine(OPERATOR))
 
-    copies = copy_logs(team, "alice bob carol", "new")
+    copies = " ".join(team.carry_log(name, "new") for name in ("alice", "bob", "carol"))
     shown = team.run("new", f"coordinator restore {copies} --new-log --address {free_address()}").out
     team.serve("new")
     for line, name in re.findall(r"quorumseal (join (\w+)@\S+)", shown):

@@ -6,12 +6,28 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from coordinator.process.clock import LogClock
-from tests.stage.clocks import Time
 
 NOW = datetime(2027, 3, 1, 9, tzinfo=UTC)
 MINUTE, HOUR, YEAR = timedelta(minutes=1), timedelta(hours=1), timedelta(days=365)
 SKEW, MOMENT = 5 * MINUTE, timedelta(milliseconds=1)
 far_off = pytest.mark.parametrize("off", [HOUR, -HOUR, YEAR, -YEAR])
+
+
+class Time:
+    """A machine's two clocks.  Assign ``now`` to set one, as an operator would."""
+
+    def __init__(self, now: datetime) -> None:
+        self.now, self.elapsed = now, 0.0
+
+    def pass_by(self, duration: timedelta) -> None:
+        self.now += duration
+        self.elapsed += duration.total_seconds()
+
+    def clock(self, *, agreed: bool = True) -> LogClock:
+        clock = LogClock(now=lambda: self.now, elapsed=lambda: self.elapsed)
+        if agreed:
+            clock.record_agreement()
+        return clock
 
 
 def objection(clock: LogClock, head: datetime | None = None) -> str:

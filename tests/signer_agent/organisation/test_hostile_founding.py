@@ -13,11 +13,11 @@ from quorumseal.rules.proposals import Proposal, open_enrolment
 from quorumseal.terminal.layout import Look
 from quorumseal.value import replace
 from quorumseal.wire.invitations import Invitation
-from quorumseal.wire.link import LogPage
 from quorumseal.wire.parcels import Item, SignedItem, read_parcel, write_parcel
 from signer_agent.signing.statements import now
 from tests.governance.acme import enrolment, with_policy
 from tests.stage.agents import branch_of
+from tests.stage.console import log_of
 from tests.stage.documents import DAY, need
 from tests.stage.keys import key
 from tests.stage.office import Office
@@ -54,11 +54,6 @@ class Founder:
 @pytest.fixture
 def alice(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Founder:
     return Founder(tmp_path, capsys)
-
-
-def log_of(office: Office) -> list[Item]:
-    entries, origin = tuple(each.entry.data for each in office.store.entries), office.state.policy.log.origin
-    return [LogPage(origin=origin, start=0, entries=entries, checkpoint=office.checkpoint(), is_last=True)]
 
 
 def test_a_founder_signs_the_code_that_was_agreed_on_and_pins_nothing_yet(alice: Founder) -> None:

@@ -1,10 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-import shutil
-import subprocess
 
 import pytest
 
-from tests.keys.ssh import add_to_agent, make_key, running_agent
+from tests.keys.ssh import add_to_agent, make_key, run, running_agent
 from tests.stage.team import OPERATOR, Team
 
 pytestmark = pytest.mark.slow
@@ -22,16 +20,12 @@ def invite_two(team: Team) -> dict[str, str]:
 
 
 def test_founders_join_with_their_own_keys_and_go_on_where_they_were(team: Team) -> None:
-    if shutil.which("ssh-keygen") is None:
-        pytest.skip("an own SSH key, for want of ssh-keygen")
     lines, own = invite_two(team), team.machine("alice") / ".ssh" / "id_ed25519"
     own.parent.mkdir()
-    made = subprocess.run(
-        ["ssh-keygen", "-t", "ed25519", "-N", "", "-f", own], capture_output=True, text=True, check=True
-    )
+    make_key(own)
     waiting = team.run("alice", f"join {lines['alice']} --yes --no-wait --json").json
     assert (waiting["done"], waiting["awaited"]) == (False, ["bob"])
-    assert waiting["key"] in made.stdout
+    assert waiting["key"] in run("ssh-keygen", "-l", "-f", own)
 
     assert team.run("thief", f"join {lines['alice']} {PLAIN}", ends=3).code == "invitation.used"
     assert team.run("bob", f"join {lines['bob']} --yes", ends=2).code == "usage.no_terminal"

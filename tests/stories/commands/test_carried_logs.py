@@ -11,16 +11,11 @@ from tests.stage.team import OPERATOR, Team
 pytestmark = pytest.mark.slow
 
 
-def carry_log(team: Team, by: str, to: str) -> str:
-    team.run(by, f"fetch --log {by}.parcel")
-    return team.give(to, team.machine(by) / f"{by}.parcel").name
-
-
 def test_an_approval_and_an_audit_need_only_files(team: Team) -> None:
     team.found()
     team.run("alice", f"start widget@1.0 {team.build('1.0')} --why 'Fixes the parser' --yes")
     team.run("bob", "approve widget@1.0 --yes")
-    parcel = carry_log(team, "alice", "carol")
+    parcel = team.carry_log("alice", "carol")
     team.stop()
     assert (
         "Fixes the parser" in team.run("carol", f"approve widget@1.0 --from {parcel} --out signed --yes").text
@@ -34,7 +29,7 @@ def test_an_approval_and_an_audit_need_only_files(team: Team) -> None:
     assert team.verify("1.0").exit == 0
 
     team.release("1.1")  # alice's agent sees neither approval, nor what the approvers found
-    parcel = carry_log(team, "alice", "consumer")
+    parcel = team.carry_log("alice", "consumer")
     team.stop()
     assert team.run("consumer", f"audit check {parcel} --trust trust.json --json").json["doubts"] == []
 
@@ -45,15 +40,15 @@ def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replace
     vouch_for(shutil.copytree(team.machine(OPERATOR), team.folder / "twin") / FOLDER / "coordinator.db")
     team.serve()
     team.run("alice", f"start widget@1.1 {team.build('1.1')} --yes")
-    honest = carry_log(team, "alice", "consumer")
+    honest = team.carry_log("alice", "consumer")
     team.stop()
     team.serve("twin")
     team.run("bob", f"start widget@1.1 {team.build('1.1', 'with a back door')} --yes")
-    other = carry_log(team, "bob", "consumer")
+    other = team.carry_log("bob", "consumer")
 
     assert team.run("alice", "approve widget@1.1 --yes", ends=3).code == "log.fork"
     team.run("consumer", f"audit check {other} --trust trust.json")
-    proof = carry_log(team, "alice", "auditor")
+    proof = team.carry_log("alice", "auditor")
     team.give("auditor", team.machine("consumer") / "trust.json")
     for machine, copies in (("alice", ""), ("auditor", proof), ("consumer", f"{other} --against {honest}")):
         trust = "--trust trust.json" if copies else ""
@@ -62,7 +57,7 @@ def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replace
     team.stop("twin")
 
     place = f"--address {team.address} --listen {team.address}"
-    restore = f"coordinator restore {carry_log(team, 'bob', 'new')} --new-log {place} --json"
+    restore = f"coordinator restore {team.carry_log('bob', 'new')} --new-log {place} --json"
     lines = team.run("new", restore).json["invitations"]
     team.serve("new")
     for name in ("alice", "bob", "carol"):
