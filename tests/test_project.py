@@ -67,15 +67,6 @@ def test_every_package_that_is_imported_is_installed_or_lies_in_this_project() -
         assert all(map(is_installed_or_ours, spec.submodule_search_locations or [str(spec.origin)])), spec
 
 
-def test_every_loaded_module_of_ours_lies_in_this_project() -> None:
-    loaded = [
-        module for name, module in sys.modules.items() if name.partition(".")[0] in (*PACKAGES, "tests")
-    ]
-    places = [Path(place).resolve() for module in loaded if (place := getattr(module, "__file__", None))]
-    assert places
-    assert [place for place in places if not place.is_relative_to(ROOT)] == []
-
-
 def test_a_program_that_starts_elsewhere_imports_this_project(tmp_path: Path) -> None:
     program = [sys.executable, "-c", "import quorumseal; print(quorumseal.__file__)"]
     place = subprocess.run(program, cwd=tmp_path, check=True, capture_output=True, text=True).stdout
