@@ -55,7 +55,7 @@ def test_units_and_alerts_name_commands_that_exist() -> None:
         line for file in files for line in re.findall(r"(?:bin/|`)quorumseal ([a-z -]+)", file.read_text())
     }
     assert len(named) > 5
-    assert [line for line in named if not line.startswith(tuple(COMMANDS))] == []
+    assert [line for line in named if not f"{line} ".startswith(tuple(f"{name} " for name in COMMANDS))] == []
 
 
 def test_alerts_and_dashboard_read_metrics_that_the_manual_names() -> None:

@@ -52,7 +52,7 @@ def test_an_inspector_reads_the_sample_and_one_that_is_missing_takes_nothing_fro
 )
 def test_an_inspector_that_fails_has_passed_no_check(modules: Path, ending: str) -> None:
     (modules / "failing.py").write_text(HONEST + ending)
-    found = inspect(SAMPLE, ["failing"], max_seconds=1)
+    found = inspect(SAMPLE, ["failing"], max_seconds=1 if "sleep" in ending else 60)
     assert ([each.code for each in found.findings], found.checks) == (["inspector-failed"], frozenset())
 
 

@@ -29,7 +29,7 @@ def evidence(*files: Attachment) -> tuple[Evidence, ...]:
 def test_a_release_goes_from_its_request_to_its_bundle(database_url: str) -> None:
     with Served(database_url) as served:
         asked, dan = served.approve(served.ask()), served.link("dan")
-        assert refusal_of(dan.get_published, asked.digest).code in ("bundle.missing", "status.missing")
+        assert refusal_of(dan.get_published, asked.digest).code == "status.missing"
         served.witness()
         published = dan.get_published(asked.digest)
         assert published.bundle_name == "widget@1.0.quorumseal.json"

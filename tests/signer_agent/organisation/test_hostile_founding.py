@@ -81,7 +81,11 @@ def test_nothing_is_signed_that_is_not_ones_own_whole_and_confirmed(alice: Found
     lies = [
         (alice.founding(key=key("mallory")), ["--yes"], "proposal.unsafe"),
         (alice.founding(agent_key=key("mallory")), ["--yes"], "proposal.unsafe"),
-        (with_policy(honest, notes={"hidden": True}), ["--yes"], "["),
+        (
+            with_policy(honest, notes={**(honest.policy.notes or {}), "hidden": True}),
+            ["--yes"],
+            "document.hidden",
+        ),
         (replace(honest, policy_payload=b"{}"), ["--yes"], "format.unknown"),
         (honest, ["--yes", "--code", code_of(honest.policy.digest)[:20]], "join.code"),
         (honest, ["--yes", "--code", ""], "join.code"),
