@@ -32,6 +32,9 @@ OTHER_BYTES: Final = SMALL.release("alice", version="0.8", artifacts=(subject(co
 OTHER_FILE: Final = SMALL.release("alice", artifacts=(subject("gadget.zip", b"other\n"),))
 UNAPPROVED: Final = SMALL.ask().commit()
 UNWITNESSED: Final = SMALL.ask().approve("alice").commit("")
+CUT_SHORT: Final = RELEASED.edit(BUNDLE, lambda data: data[:-1])
+NO_REQUEST: Final = RELEASED.having({BUNDLE: DAMAGED})
+REVOKED: Final = RELEASED.having({STATUS: REVOKING})
 
 
 def _among(*scenes: Scene, expected: Scene = SMALL_RELEASE) -> Scene:
@@ -64,6 +67,7 @@ CASES: Final[Table] = {
             f"copy/{ARTIFACT}"
         ),
         "The time has an offset": _at("2027-01-04T03:55:00-05:00"),
+        "The time has a fraction and the largest offset": _at("2027-01-03T09:01:00.5-23:59"),
         "A folder holds the files that options name": _moved(LISTED, ARTIFACT, TRUST, BUNDLE, STATUS).typing(
             *ALL_INSIDE.split()
         ),
@@ -83,6 +87,7 @@ CASES: Final[Table] = {
         "One of the bundles lists the hash": _among(OTHER_BYTES, SMALL_RELEASE),
         "One of the bundles has the named version": _among(OLDER, SMALL_RELEASE).option("--version", "1.0"),
         "One of the bundles is accepted": _among(UNAPPROVED, SMALL_RELEASE),
+        "A damaged bundle does not hide an accepted one": _among(CUT_SHORT, RELEASED, expected=RELEASED),
         "A release is taken before a break-glass": _among(GLASS, RELEASED, expected=RELEASED).option(
             "--allow-break-glass"
         ),
@@ -100,9 +105,14 @@ CASES: Final[Table] = {
         "No path is named": SMALL_RELEASE.typing("--trust", TRUST, "--bundle", BUNDLE),
         "No trust file is named": SMALL_RELEASE.typing(ARTIFACT, "--bundle", BUNDLE),
         "An option is unknown": SMALL_RELEASE.option("--insecure"),
+        "A switch is given twice": SMALL_RELEASE.option("--renamed", "--renamed"),
         "The version is empty": SMALL_RELEASE.option("--version", ""),
         "The time is no time": _at("yesterday"),
         "The time has no zone": _at("2027-01-04T09:00:00"),
+        "The time's hour has one digit": _at("2027-01-04T9:30:00Z"),
+        "The time has a comma": _at("2027-01-04T10:00:00,5Z"),
+        "The time's offset has 24 hours": _at("2027-01-04T10:00:00-24:00"),
+        "The time's offset has 60 minutes": _at("2027-01-04T10:00:00-00:60"),
         "The file does not exist": SMALL_RELEASE.having({}, without=ARTIFACT),
         "The trust file does not exist": SMALL_RELEASE.having({}, without=TRUST),
         "The named bundle does not exist": SMALL_RELEASE.having({}, without=BUNDLE),
@@ -110,7 +120,8 @@ CASES: Final[Table] = {
     },
     ("command", "clock.behind"): {"The time's offset puts it too early": _at("2027-01-04T09:54:59+01:00")},
     ("command", "release.revoked"): {
-        "The status beside has a revocation": RELEASED.having({STATUS: REVOKING}),
+        "The status beside has a revocation": REVOKED,
+        "A damaged bundle without a request is left out": _among(NO_REQUEST, RELEASED, expected=REVOKED),
         "The kept status has a revocation": RELEASED.having({KEPT_STATUS: REVOKING}),
         "The kept status is of a trust file with another ending": RELEASED.having(
             {"acme.trust": RELEASED.files[TRUST], "acme.trust.status.json": REVOKING}, without=TRUST
@@ -123,6 +134,7 @@ CASES: Final[Table] = {
         "The named status is damaged": SMALL_RELEASE.having_status(DAMAGED),
         "The kept status is damaged": SMALL_RELEASE.having({KEPT_STATUS: DAMAGED}),
         "The only bundle beside is damaged": BESIDE.having({"a.quorumseal.json": DAMAGED}),
+        "A damaged bundle with a request gives the answer": _among(CUT_SHORT, RELEASED, expected=REVOKED),
     },
     ("command", "status.missing"): {
         "A required status is missing offline": SMALL_RELEASE.trusting(status_required=True).option(

@@ -29,8 +29,8 @@ func (in *inquiry) bundles() ([]string, error) {
 	}
 	var paths []string
 	for _, entry := range entries {
-		if strings.HasSuffix(entry.Name(), bundleSuffix) && !entry.IsDir() {
-			paths = append(paths, filepath.Join(in.beside(), entry.Name()))
+		if path := filepath.Join(in.beside(), entry.Name()); strings.HasSuffix(path, bundleSuffix) && leadsToFile(path) {
+			paths = append(paths, path)
 		}
 	}
 	if len(paths) > 1 {

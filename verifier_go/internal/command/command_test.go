@@ -107,9 +107,18 @@ func TestWrongUsageNeverEndsInZero(t *testing.T) {
 	expect(t, 2, "[usage.arguments]", "widget.tar.gz", "--version")
 	expect(t, 2, "[usage.arguments]", "widget.tar.gz", "--version=2.0", "--version=1.0")
 	expect(t, 2, "[usage.arguments]", "widget.tar.gz", "--renamed=no")
+	expect(t, 2, "[usage.arguments]", "widget.tar.gz", "--offline", "--offline")
 	expect(t, 2, "Exit codes", "widget.tar.gz", "--help")
 	expect(t, 2, "[usage.unreadable]", "absent")
 	expect(t, 2, "[usage.unreadable]", "empty")
+}
+
+func TestJSONGivenTwiceIsRefusedInJSON(t *testing.T) {
+	enter(t, good)
+	exit, printed := run(append([]string{"widget.tar.gz", "--json", "--json"}, given...)...)
+	if exit != 2 || !strings.Contains(printed, `"usage.arguments"`) {
+		t.Errorf("exit %d and\n%s", exit, printed)
+	}
 }
 
 func TestAFileCannotPoseAsAnOption(t *testing.T) {

@@ -83,6 +83,11 @@ func exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
+func leadsToFile(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.Mode().IsRegular()
+}
+
 func isLink(path string) bool {
 	_, err := os.Readlink(folderEnd.ReplaceAllString(filepath.ToSlash(path), ""))
 	return err == nil

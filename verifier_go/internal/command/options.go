@@ -5,6 +5,7 @@ package command
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -75,6 +76,9 @@ func parse(words []string) (o options, err error) {
 		case !strings.HasPrefix(word, "-"):
 			o.paths = append(o.paths, word)
 		case switches[word] != nil:
+			if *switches[word] {
+				err = misuse("%s is given twice", word)
+			}
 			*switches[word] = true
 		case values[name] == nil:
 			err = misuse("there is no option %s", shown.Foreign(word))
@@ -98,13 +102,16 @@ func parse(words []string) (o options, err error) {
 	return o, err
 }
 
+// rfc3339 refuses what time.Parse lets pass: an hour of one digit, a comma, an offset of 24 hours or 60 minutes.
+var rfc3339 = regexp.MustCompile(`(?i)^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]([01]\d|2[0-3]):[0-5]\d)$`)
+
 // instant returns the time of --at, or else the clock's.
 func (o options) instant(clock time.Time) (time.Time, error) {
 	if o.at == "" {
 		return clock, nil
 	}
 	at, err := time.Parse(time.RFC3339, strings.ToUpper(o.at))
-	if err != nil {
+	if err != nil || !rfc3339.MatchString(o.at) {
 		return time.Time{}, misuse("--at takes a time such as 2026-11-20T14:07:00Z")
 	}
 	return at, nil

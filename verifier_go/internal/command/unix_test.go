@@ -52,6 +52,27 @@ func TestANamedPathMayLieBelowALinkButNotBeOne(t *testing.T) {
 	expect(t, 0, "✓", "link/widget.tar.gz")
 }
 
+func TestOnlyAFileOrALinkToOneIsABundleBeside(t *testing.T) {
+	enter(t, good)
+	check := func(wanted int, text string) {
+		t.Helper()
+		exit, screen := run("widget.tar.gz", "--trust", "trust.json", "--at", "2027-01-04T09:30:00Z")
+		if exit != wanted || !strings.Contains(screen, text) {
+			t.Errorf("wanted exit %d and %s, got exit %d and\n%s", wanted, text, exit, screen)
+		}
+	}
+	must(t, os.Symlink("nowhere", "dangling"+bundleSuffix))
+	check(3, "[bundle.missing]")
+
+	must(t, os.Symlink(".", "folder"+bundleSuffix))
+	must(t, syscall.Mkfifo("pipe"+bundleSuffix, 0o600))
+	must(t, os.WriteFile("damaged"+bundleSuffix, []byte("{"), 0o600))
+	check(3, "[format.malformed]") // the only one, so it need not claim the file
+
+	must(t, os.Symlink("bundle.json", "link"+bundleSuffix))
+	check(0, "✓")
+}
+
 func TestAFilesNameCannotMoveTheCursorOrPoseAsTheAnswer(t *testing.T) {
 	enter(t, good)
 	name := "\x1b[2K\r\u009b\u202e\n✓ widget"

@@ -3,6 +3,7 @@
 package rules
 
 import (
+	"regexp"
 	"slices"
 
 	"quorumseal.dev/verifier/internal/proofs"
@@ -30,14 +31,21 @@ func readBundle(data []byte) (*bundle, error) {
 	return b, nil
 }
 
+// firstPayload finds a bundle's request, even if the rest is malformed.
+var firstPayload = regexp.MustCompile(`"payload":"([A-Za-z0-9+/=]*)`)
+
 // Claims says whether a bundle claims to answer the question, by the first file's hash and by its name. It reads
 // a request that nothing has vouched for, so it serves only to choose among several bundles (section 6).
 func Claims(data []byte, q Question) (hash, name bool) {
-	b, err := readBundle(data)
-	if err != nil {
+	found := firstPayload.FindSubmatch(data)
+	if found == nil {
 		return false, false
 	}
-	r, err := openRequest(readEnvelope(document(b.entries[0].body, "body")), proofs.Key{})
+	payload, ok := proofs.Base64(string(found[1]))
+	if !ok {
+		return false, false
+	}
+	r, err := openRequest(envelope{payload: payload}, proofs.Key{})
 	if err != nil || !q.names(r) {
 		return false, false
 	}
