@@ -93,7 +93,7 @@ def _peek_at_request(path: str) -> bytes:
     """Return nothing for a file that is no bundle: it must not hide the others."""
     try:
         rest = read_bytes(path, MAX_DOCUMENT_BYTES).partition(_FIRST_PAYLOAD)[2]
-        return binascii.a2b_base64(rest.partition(b'"')[0])
+        return binascii.a2b_base64(rest.partition(b'"')[0], strict_mode=True)
     except (Refusal, binascii.Error):
         return b""
 
