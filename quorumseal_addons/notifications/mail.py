@@ -71,7 +71,7 @@ class Mail(Value):
             raise NotTakenError(f"the mail server answers {error.smtp_code}", is_down=True) from None
         except smtplib.SMTPException as error:  # its text may be the server's
             raise NotTakenError(f"no mail is sent ({type(error).__name__})", is_down=True) from None
-        except (OSError, NoAnswerError) as error:
+        except (OSError, NoAnswerError, ValueError) as error:  # the last: a challenge that is no base64
             raise NotTakenError(f"no mail is sent ({failure_text(error)})", is_down=True) from None
 
     def _send(self, connected: socket.socket, mail: EmailMessage, mailbox: str) -> None:

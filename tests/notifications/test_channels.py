@@ -2,9 +2,11 @@
 """Settings and channels, against real receivers and the libraries that receivers use."""
 
 import json
+import socket
 import ssl
 import threading
 from base64 import b64encode
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from datetime import UTC, datetime
 from pathlib import Path
@@ -21,6 +23,7 @@ from quorumseal.cli.refusals import ExplainedError
 from quorumseal.cli.settings import reading_settings
 from quorumseal.seams.host import start_services
 from quorumseal.value import replace
+from quorumseal_addons.notifications.mail import Mail
 from quorumseal_addons.notifications.notification import Channel, Message, Notification, NotTakenError
 from quorumseal_addons.notifications.settings import read_settings
 from tests.notifications.stage import mail_receiver, web_receiver
@@ -106,6 +109,22 @@ def test_without_starttls_nothing_is_sent_and_no_servers_words_are_repeated(tmp_
 def test_a_mail_server_that_is_down_is_said_to_be(tmp_path: Path) -> None:
     channel = channel_of(tmp_path, f'{MAIL}server = "127.0.0.1:1"\nsecurity = "plain"')
     assert failure_of(channel) == "no mail is sent (Connection refused)"
+
+
+def test_a_mail_server_whose_challenge_is_no_base64_is_down(tmp_path: Path) -> None:
+    def answer(listener: socket.socket) -> None:
+        with listener.accept()[0] as peer:
+            peer.sendall(b"220 a\r\n250-a\r\n250 AUTH CRAM-MD5\r\n334 Y\r\n")
+            while peer.recv(1000):
+                pass
+
+    with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor() as threads:
+        threads.submit(answer, listener)
+        channel = channel_of(
+            tmp_path, f'{MAIL}server = "127.0.0.1:{listener.getsockname()[1]}"\nsecurity = "plain"'
+        )
+        assert isinstance(channel, Mail)
+        assert failure_of(replace(channel, login=("a", "b"))) == "no mail is sent (it gives no usable answer)"
 
 
 def test_a_receiver_verifies_either_signature_and_reads_the_event(tmp_path: Path) -> None:
