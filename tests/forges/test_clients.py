@@ -292,6 +292,15 @@ def test_a_pipeline_whose_jobs_no_commit_has_is_of_no_tag(gitlab: GitLab, double
     assert [held.tag for held in gitlab.find_held_jobs(GITLAB_JOB).jobs] == [""]
 
 
+def test_a_job_without_a_commit_is_not_of_a_tag_that_is_gone(
+    gitlab: GitLab, double: GitLabDouble, github: GitHub, github_api: GitHubDouble
+) -> None:
+    for forge, api, guarded in (gitlab, double, GITLAB_JOB), (github, github_api, GITHUB_JOB):
+        api.push_tag("v1.0", FILES).commit = ""
+        del api.tags["v1.0"]
+        assert [held.tag for held in forge.find_held_jobs(guarded).jobs] == [""]
+
+
 def test_only_the_newest_pipeline_of_a_tag_is_held(gitlab: GitLab, double: GitLabDouble) -> None:
     run = double.push_tag("v1.0", FILES)
     double.start_again(run)

@@ -201,11 +201,11 @@ class GitHub:
             workflow=workflow,
         )
 
-    def _find_commit(self, guarded: GuardedJob, tag: str) -> str:
+    def _find_commit(self, guarded: GuardedJob, tag: str) -> str | None:
         """Return the commit that a tag names now; nothing if there is no such tag."""
         place = f"commits/tags/{quote(tag)}"
         answer = self._call(guarded, "GET", place, accept=_COMMIT, may_fail=(404, 422))
-        return answer.body.decode(errors="replace") if answer.status == 200 else ""
+        return answer.body.decode(errors="replace") if answer.status == 200 else None
 
     def _list_artifacts(self, guarded: GuardedJob, held: HeldJob) -> Mapping[str, Fields]:
         """Return the newest artifact of each name: a run that is started anew can upload a second one."""

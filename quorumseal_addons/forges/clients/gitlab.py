@@ -204,11 +204,11 @@ class GitLab:
         file = quote(guarded.workflow, safe="")
         return self._call(guarded, "GET", f"repository/files/{file}/raw?ref={commit}").body
 
-    def _find_commit(self, guarded: GuardedJob, tag: str) -> str:
+    def _find_commit(self, guarded: GuardedJob, tag: str) -> str | None:
         """Return the commit that a tag names now; nothing if there is no such tag."""
         place = f"repository/tags/{quote(tag, safe='')}"
         answer = self._call(guarded, "GET", place, may_fail=(404,))
-        return read_answer(answer, "GitLab").object("commit").text("id") if answer.status == 200 else ""
+        return read_answer(answer, "GitLab").object("commit").text("id") if answer.status == 200 else None
 
     def _read(self, guarded: GuardedJob, place: str) -> Fields:
         return read_answer(self._call(guarded, "GET", place), "GitLab")

@@ -94,7 +94,7 @@ class GitLabDouble:
         if url.path == _PROJECT:
             return 200, {"path_with_namespace": REPOSITORY, "ci_config_path": self.config_path}, {}
         place = url.path.removeprefix(f"{_PROJECT}/")
-        asked = {name: value for name, (value,) in parse_qs(url.query).items()}
+        asked = {name: value for name, (value,) in parse_qs(url.query, keep_blank_values=True).items()}
         if method == "POST":
             return self._change(place, json.loads(body))
         return self._show(place, asked, target)
