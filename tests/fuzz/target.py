@@ -4,6 +4,7 @@
 import gzip
 import hashlib
 import io
+import re
 import tarfile
 import time
 from collections.abc import Callable, Iterable
@@ -27,6 +28,11 @@ MODULES: Final = {
     "shares": "shares",
     "phone": "phone",
     "builds": "evidence provenance uploads",
+    "coordinator": "calls routes",
+    "packs": "packs",
+    "diffs": "diffs",
+    "signing": "signing",
+    "services": "services",
 }
 """Each in ``targets``, with its targets.  They are loaded late, so that atheris can change their code."""
 NAMES: Final = {name: module for module, names in MODULES.items() for name in names.split()}
@@ -38,6 +44,9 @@ GO_TARGETS: Final = {
     "json": ("strictjson", "FuzzWhatIsAcceptedMeansTheSameToGo"),
 }
 """The package and the function of each."""
+MARKUP: Final = "<zz zz'zz zz\"zz"
+"""For seeds.  No page has any word of it, unless foreign text was not escaped."""
+_CONTROL: Final = re.compile("[\0-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
 
 
 class Target(Value, kw_only=False):
@@ -59,6 +68,16 @@ class FalseAcceptanceError(AssertionError):
 def check_honest(is_honest: object, said: object) -> None:
     if not is_honest:
         raise FalseAcceptanceError(said)
+
+
+def check_shown(*lines: str) -> None:
+    for line in lines:
+        check_honest(not _CONTROL.search(line), ascii(line))
+
+
+def check_escaped(page: bytes) -> None:
+    for word in MARKUP.split():
+        check_honest(word.encode() not in page, word)
 
 
 def refusing(read: Callable[[bytes], None], *errors: type[Exception]) -> Callable[[bytes], bool]:

@@ -35,7 +35,7 @@ _NEXT: Final = b"\n----\n"
 _CONTROL: Final = tar(entry("./control", "Package: widget\nDepends: libc6\n"))
 
 
-def _summed(data: bytes) -> bytes:
+def with_checksums(data: bytes) -> bytes:
     blocks = (data[at : at + 512] for at in range(0, len(data), 512))
     return b"".join(with_checksum(each) if each[257:262] == b"ustar" else each for each in blocks)
 
@@ -53,10 +53,10 @@ def _tar_of(data: bytes, below: str = "") -> bytes:
 _WRAPPINGS: Final[tuple[tuple[str, Callable[[bytes], bytes]], ...]] = (
     ("widget-1.0.bin", bytes),
     ("widget-1.0.whl", bytes),
-    ("widget-1.0.tar", _summed),
-    ("widget-1.0.tgz", lambda data: gzip.compress(_summed(data), 1, mtime=0)),
-    ("widget.deb", lambda data: deb(("control.tar", _CONTROL), ("data.tar", _summed(data)))),
-    ("widget.tar", lambda data: image(_CONTROL, _summed(data), saved_by_docker=True)),
+    ("widget-1.0.tar", with_checksums),
+    ("widget-1.0.tgz", lambda data: gzip.compress(with_checksums(data), 1, mtime=0)),
+    ("widget.deb", lambda data: deb(("control.tar", _CONTROL), ("data.tar", with_checksums(data)))),
+    ("widget.tar", lambda data: image(_CONTROL, with_checksums(data), saved_by_docker=True)),
     ("widget-1.0.tar", _tar_of),
     ("widget-1.0.whl", lambda data: zipped(_files(data))),
     ("widget.deb", lambda data: deb(("control.tar", _tar_of(data)), ("data.tar", _tar_of(data)))),

@@ -11,6 +11,7 @@ from functools import cache
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
+from xml.etree import ElementTree
 
 from quorumseal.artifacts.manifests import is_manifest
 from quorumseal.record.findings import write_findings
@@ -34,7 +35,11 @@ def read_evidence(data: bytes) -> None:
     if data.startswith(b"!"):
         data = b'{"payloadType":"application/vnd.in-toto+json","payload":"%b"}' % b64encode(data[1:])
     is_manifest(data)
-    files = [EvidenceFile(name="report", report=read_file(data))]
+    files = [EvidenceFile(name="report", report=(report := read_file(data)))]
+    if report.passed:
+        with suppress(ElementTree.ParseError):
+            tags = {each.tag for each in ElementTree.fromstring(data).iter()}  # noqa: S314 - hostile on purpose
+            check_honest(not tags & {"failure", "error"}, report)
     asked = sample(checks=frozenset({"tests", "vulnerabilities"}))
     write_findings([*find_claims(asked, files, files, {"a.tgz": frozenset({f"sha256:{reports.OURS}"})})])
 
@@ -45,6 +50,8 @@ def evidence() -> Iterator[bytes]:
         b'timestamp="2027-01-04T08:00:00"><testcase name="a" classname="b" status="run"/><testcase name="b">'
         b'<failure message="c"/></testcase><testcase name="c"><skipped/></testcase></testsuite></testsuites>'
     )
+    yield b'<testsuite><testcase name="a"><failure/></testcase></testsuite>'
+    yield b'<testsuite><testcase name="a"><system-out/></testcase></testsuite>'
     rule = {"id": "CVE-1", "properties": {"security-severity": "9.8"}}
     result = {"ruleId": "CVE-1", "level": "error", "message": {"text": "a"}}
     excuse = {"vulnerability": {"name": "CVE-1"}, "status": "not_affected", "products": [{"@id": "a"}]}

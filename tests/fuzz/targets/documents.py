@@ -20,7 +20,7 @@ from quorumseal.refusal import Refusal, quoted
 from quorumseal.terminal.foreign_text import as_name, as_word, lookalike_warning, visible
 from quorumseal.value import replace
 from quorumseal.wire.messages import read_object
-from tests.fuzz.target import SEEDS, Target, check_honest, refusing
+from tests.fuzz.target import SEEDS, Target, check_honest, check_shown, refusing
 from tests.fuzz.thief import Theft, Thief
 from tests.stage import acme
 from tests.stage.keys import secret
@@ -30,7 +30,6 @@ _SECONDS: Final = 1799053260
 _NOTE: Final[bytes] = json.loads(Thief(Theft.EVERYTHING).seal(b"entry\n<c0 %d alice bob>" % _SECONDS)[1])[0][
     "checkpoint"
 ].encode()
-_CONTROL: Final = re.compile("[\0-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
 
 
 def read_trust_file(data: bytes) -> None:
@@ -106,8 +105,7 @@ def show_text(data: bytes) -> None:
     with suppress(UnicodeError):
         texts.append(data.decode("utf-16-be"))  # most bytes are letters of far scripts then
     for text in texts:
-        for show in (visible, as_word, as_name, quoted):
-            check_honest(not _CONTROL.search(show(text)), show(text))
+        check_shown(*(show(text) for show in (visible, as_word, as_name, quoted)))
         lookalike_warning(text)
 
 

@@ -10,6 +10,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any, Final
 from unittest.mock import patch
+from urllib.parse import unquote
 
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
@@ -36,7 +37,7 @@ _OK: Final = b"HTTP/1.1 200 OK\r\n"
 
 
 @contextmanager
-def _answering(data: bytes) -> Iterator[None]:
+def answering(data: bytes) -> Iterator[None]:
     """The machine's edge: each connection, to wherever, gets the next answer, and has no TLS."""
     answers = iter(data.split(_NEXT))
 
@@ -87,7 +88,7 @@ _CALLS: Final[tuple[Callable[[], object], ...]] = (
 
 def read_answers(data: bytes) -> None:
     """The first byte chooses who calls."""
-    with _answering(data[1:]):
+    with answering(data[1:]):
         _CALLS[sum(data[:1]) % len(_CALLS)]()
 
 
@@ -196,18 +197,27 @@ def job_tokens() -> list[bytes]:
 def read_forge(data: bytes) -> None:
     """A line for each answer to the gate's look for held jobs.  The first byte chooses the forge."""
     lines, api = iter(data[1:].split(b"\n")), "https://forge.example"
+    is_gitlab, tags = sum(data[:1]) % 2, list[tuple[str, bytes]]()
 
-    def call(*_: object, **__: object) -> HttpAnswer:
+    def call(_: HttpClient, __: str, address: Any, *___: object, **____: object) -> HttpAnswer:
         status, body = next(lines, b"").partition(b" ")[::2]
+        if status == b"200":
+            tags.append((unquote(address.target.partition("/tags/")[2]), body))
         return HttpAnswer(
             status=int(status) if re.fullmatch(rb"\d{3}", status) else 500, headers={}, body=body
         )
 
     guarded = GuardedJob(product="widget", repository="forge.example/acme/widget", workflow="a.yml")
     with patch.object(HttpClient, "call", call), patch.object(GitLab, "_headers", lambda _: {}):
-        forge: Forge = GitLab(Path(), api) if sum(data[:1]) % 2 else GitHub(1, rsa_key("first"), api)
+        forge: Forge = GitLab(Path(), api) if is_gitlab else GitHub(1, rsa_key("first"), api)
         jobs = forge.find_held_jobs(guarded).jobs
     require(any(each.tag for each in jobs), "job.none")
+    for job in (each for each in jobs if each.tag):
+        said = (body for tag, body in tags if tag == job.tag)
+        commits = (
+            json.loads(each)["commit"]["id"] if is_gitlab else each.decode(errors="replace") for each in said
+        )
+        check_honest(job.runs.commit in commits, job)
 
 
 def forges_answers() -> Iterator[bytes]:

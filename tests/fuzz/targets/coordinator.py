@@ -1,0 +1,328 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A whole coordinator on SQLite, without sockets.  Each input finds the same database, at the same time."""
+
+import asyncio
+import atexit
+import logging
+import os
+import re
+import shutil
+import sqlite3
+from base64 import b64encode
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future
+from contextlib import contextmanager
+from functools import cache
+from pathlib import Path
+from tempfile import mkdtemp
+from types import SimpleNamespace
+from typing import Any, Final, TypeVar
+from unittest.mock import patch
+from urllib.parse import unquote
+
+from google.protobuf.json_format import Parse, ParseError
+
+from coordinator.grpc_api.answers import Answers
+from coordinator.grpc_api.callers import Callers
+from coordinator.grpc_api.calls import Calls
+from coordinator.grpc_api.turns import Turn
+from coordinator.log.recovery import import_log
+from coordinator.membership.membership import Membership, tend
+from coordinator.membership.papers import Voucher, put
+from coordinator.process.clock import LogClock
+from coordinator.process.limits import Limits
+from coordinator.publication.publisher import Publisher
+from coordinator.server.host import CoordinatorHost
+from coordinator.storage.storage import Storage
+from coordinator.writer.writer import Batch, Writer
+from quorumseal.kernel.documents import write_payload
+from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
+from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.refusal import Refusal
+from quorumseal.rules.notes import Block
+from quorumseal.value import replace
+from quorumseal.wire.call_tokens import CALL_HEADER, CallToken
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+from quorumseal_addons.forges.door import Door
+from quorumseal_addons.forges.job_token import Ask
+from quorumseal_addons.pages.settings import PagesSettings
+from quorumseal_addons.pages.web.app import make_app
+from quorumseal_addons.release_key.shares.keeper import Keeper
+from tests.audit.desk import AuditedOffice
+from tests.fuzz.target import MARKUP, Target, check_escaped, check_honest
+from tests.fuzz.thief import Theft, Thief
+from tests.governance.acme import enrolment
+from tests.stage.documents import DAY, approval, subject
+from tests.stage.issuer import Issuer, rsa_key
+from tests.stage.keys import key, secret
+from tests.stage.office import ROLES, TERMS
+from tests.stage.records import SCRIPT
+
+_Result = TypeVar("_Result")
+_FOLDER: Final = Path(mkdtemp())
+atexit.register(shutil.rmtree, _FOLDER, ignore_errors=True)
+
+_JOBS: Final = Issuer().terms(machine="ci")
+_OFFICE: Final = AuditedOffice(notes=replace(TERMS, jobs=_JOBS.jobs, accounts=_JOBS.accounts).to_json())
+_RELEASED: Final = _OFFICE.release()
+_OPEN: Final = _OFFICE.ask(version="2.0", notes=_OFFICE.because(MARKUP))
+_OFFICE.approve(
+    _OPEN, "alice", notes=_OFFICE.found(replace(SCRIPT, says=MARKUP, quotes=(MARKUP,)), why=MARKUP)
+)
+_NOW: Final = _OFFICE.now
+_PAGE: Final = key("bob/phone").application or ""
+
+
+class _PromptWriter(Writer):
+    """Works in its caller's thread, so that nothing happens between two inputs."""
+
+    def run(self, work: Callable[[Batch], _Result]) -> Future[_Result]:
+        result = super().run(work)
+        self._write([work])
+        return result
+
+
+class _Site:
+    """erin is invited, and so is a phone of dan's."""
+
+    def __init__(self, file: Path) -> None:
+        self._storage = Storage(str(file), "acme", create=True)
+        import_log(self._storage, _OFFICE.items(), at=_NOW)
+        with self._storage.writing() as transaction:
+            for name, page in ("erin", None), ("dan", _PAGE):
+                invited = Voucher(name=name, key=key(f"{name}/invitation"), expires=_NOW + DAY, page=page)
+                put(transaction, invited.key.id, invited)
+        self._database, self._first = sqlite3.connect(file), sqlite3.connect(":memory:")
+        self._database.backup(self._first)
+        for each in (self._storage, self._database, self._first):
+            atexit.register(each.close)
+        self._start()
+
+    def _start(self) -> None:
+        self.writer = _PromptWriter(
+            self._storage, lambda: [secret("log")], clock=LogClock(lambda: _NOW, float)
+        )
+        self.writer.clock.record_agreement()
+        self.writer.keys.read_again()
+        self.writer._take_over()
+        self.membership = Membership(self.writer)
+        self.membership.refresh()
+        self.host: Any = CoordinatorHost(self.writer, Publisher(self.writer, ()), Path())
+        self._stored = self._database.serialize()
+
+    def end_input(self, *, may_change: bool) -> None:
+        """What was refused has changed nothing, and what was taken does not stop the coordinator's round."""
+        if self._database.serialize() != self._stored:
+            try:
+                check_honest(may_change, "it was refused, and has changed the database")
+                self.writer.run(tend).result()
+                self.membership.refresh()
+                self.membership.roll.pending(at=_NOW)
+            finally:
+                self.writer._session.close()
+                self._first.backup(self._database)
+                self._start()
+
+
+@cache
+def _site_of(process: int) -> _Site:
+    """No connection to SQLite may cross a fork."""
+    _FOLDER.mkdir(exist_ok=True)  # a copy of this process that failed has removed it
+    return _Site(_FOLDER / str(process))
+
+
+@contextmanager
+def _without_defects() -> Iterator[None]:
+    """Handlers log what they did not foresee, and go on."""
+    logged = list[logging.LogRecord]()
+    with patch.object(logging.Logger, "handle", lambda _, record: logged.append(record)):
+        yield
+    for record in (each for each in logged if each.levelno >= logging.ERROR):
+        raise AssertionError(record.getMessage()) from (record.exc_info and record.exc_info[1])
+
+
+_METHODS: Final = {each.name: each for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods}
+_KEYS: Final = {"alice": "alice/witness", "erin": "erin/invitation", "mallory": "mallory"}
+_HEADERS: Final = {name: str(CallToken.make("acme", secret(each), at=_NOW)) for name, each in _KEYS.items()}
+_JOB_TOKEN: Final = Issuer().mint("any", "3.0", _NOW).decode()
+
+
+def _write_call(method: str, draft: bytes) -> bytes:
+    """As in ``thief``, with the message last; ``<b0>`` is line 0 in base64, and ``<s0>`` its signatures."""
+    lines = list[bytes]()
+
+    def fill(mark: re.Match[bytes]) -> bytes:
+        line = b"".join(lines[int(mark[2]) :][:1])
+        return b64encode(line) if mark[1] == b"b" else line.rpartition(b'"signatures":')[2][:-1]
+
+    for line in Thief(Theft.EVERYTHING).seal(draft)[:10]:
+        lines.append(re.sub(rb"<([bs])(\d)>", fill, line)[: 1 << 17])
+    try:
+        message = getattr(wire, _METHODS[method].input_type.name)()
+        return bytes(Parse(lines[-1], message, ignore_unknown_fields=True).SerializeToString())
+    except (ParseError, ValueError):
+        return draft
+
+
+async def _call(site: _Site, method: str, header: str, message: bytes) -> None:
+    async def read() -> bytes:
+        return message
+
+    async def ignore(*_: object) -> None:
+        """Nobody waits for news."""
+
+    async def abort(_: object, code: str, __: object) -> None:
+        raise Refusal(code)
+
+    Keeper(site.host)
+    door, limits = Door(site.host, secret("ci")), Limits(stranger_seconds=0)
+    answers = Answers(site.writer, site.membership, site.host.published, site.host.handlers.get, limits)
+    calls = Calls(Callers(site.writer, site.membership, lambda: door.admit), limits)
+    handler: Any = calls._handler(_METHODS[method], answers.by_call[method])
+    context = SimpleNamespace(
+        invocation_metadata=lambda: [(CALL_HEADER, header)], peer=str, read=read, write=ignore, abort=abort
+    )
+    with (
+        patch.object(Turn, "pause", ignore),
+        patch("coordinator.grpc_api.callers.MAX_REFUSALS_PER_SECOND", 1e9),
+        patch("quorumseal_addons.forges.door.fetch_keys", lambda _: {"first": rsa_key("first").public_key()}),
+        patch.object(Ask, "audience", "any"),  # the job's token is good for whatever it asks
+    ):
+        await (handler.stream_stream or handler.stream_unary)(None, context)
+
+
+def read_call(data: bytes) -> bool:
+    """The first byte chooses the call.  A line has a caller's name or header; then protobuf, or a draft."""
+    site, method = _site_of(os.getpid()), [*_METHODS][sum(data[:1]) % len(_METHODS)]
+    line, _, message = data[1:].partition(b"\n")
+    who, code = line.decode("latin-1"), ""
+    header = _HEADERS.get(who, who.replace("<token>", _JOB_TOKEN))
+    with _without_defects():
+        try:
+            asyncio.run(
+                _call(
+                    site,
+                    method,
+                    header,
+                    _write_call(method, message) if message.startswith(b"{") else message,
+                )
+            )
+        except Refusal as refusal:
+            code = refusal.code
+        site.end_input(may_change=code in ("", "log.rewound"))  # a proof that entries were lost is kept
+    assert not code.startswith("coordinator."), code
+    is_invited = who == "erin" and method in ("GetInvitation", "Enroll")
+    is_job = method == "StartForJob" and who == "Job widget@3.0 <token>"
+    check_honest(code or who == "alice" or is_invited or is_job, who)
+    return not code
+
+
+def calls() -> Iterator[bytes]:
+    reason, policy = _OFFICE.because("Faster."), _OFFICE.state.policy.digest
+    block = Block(
+        signer="rita", signed_at=_NOW, policy=policy, owner="rita", keys=frozenset({key("rita").id})
+    )
+    asked, proposed = _OFFICE.draft(version="3.0", notes=reason), _OFFICE.propose().policy_payload
+    attached = b64encode(_OFFICE.attachments[reason["reason"]].data)
+    proposal = (
+        b'\n<e0 %b>\n{"policy_payload":"<b0>","policy_signatures":<s1>,"root_signatures":[],"inherited":[]}'
+        b'\n{"proposal":"<b2>"}'
+    )
+    add_on = b'%b\n{"add_on":"%b","message":"<b0>","wait_seconds":1}'
+    for method, draft in (
+        ("Start", write_payload(asked) + b'\n{"statement":<e0 rita>,"attachments":["%b"]}' % attached),
+        (
+            "StartForJob",
+            canonical_json(subject().to_json())
+            + b'\n{"artifacts":["<b0>"],"evidence":{"a":"YQ=="},"download":"https://acme.example/"}',
+        ),
+        ("Decide", approval("carol", _OPEN, _NOW, ROLES).payload + b'\n{"statement":<e0 carol>}'),
+        ("Declare", write_payload(block) + b'\n{"statement":<e0 rita>}'),
+        ("GetRecord", b'{"product":"widget","version":"2.0"}'),
+        ("ListRecords", b'{"product":"widget","page_size":1,"page_token":"99"}'),
+        ("GetPublished", b'{"request":"%b"}' % _RELEASED.digest.encode()),
+        ("ReadLog", b'{"origin":"log.acme.example/1","start":1,"wait_seconds":1}'),
+        ("Cosign", b'{"note":"%b"}' % b64encode(_OFFICE.cosignature("bob"))),
+        ("GetAttachment", b'{"digests":["%b"],"with_large":true}' % reason["reason"].encode()),
+        ("GetPolicy", b"{}"),
+        *(("PutProposal", proposed + proposal % by) for by in (b"alice", b"alice bob")),
+        ("GetProposals", b"{}"),
+        ("GetInvitation", b"{}"),
+        (
+            "Enroll",
+            write_payload(enrolment("erin")) + b'\n{"enrolment":<e0 erin erin/witness erin/invitation>}',
+        ),
+        ("CallAddOn", add_on % (b'{"answer":{"wrong_dealers":[]}}', b"key-shares")),
+        ("CallAddOn", add_on % (b'{"names":["alice","bob"],"needed":2}', b"new-key-shares")),
+    ):
+        who = {"StartForJob": b"Job widget@3.0 <token>", "GetInvitation": b"erin", "Enroll": b"erin"}
+        head = b"%c%b\n" % ([*_METHODS].index(method), who.get(method, b"alice"))
+        yield from (head + draft, head + _write_call(method, draft))
+
+
+async def _fetch(site: _Site, scope: dict[str, Any], body: bytes) -> list[Any]:
+    sent = list[Any]()
+
+    async def receive() -> dict[str, Any]:
+        return {"type": "http.request", "body": body}
+
+    async def send(message: object) -> None:
+        sent.append(message)
+
+    await make_app(site.host, PagesSettings(approval_page=_PAGE, behind_sign_in=True))(scope, receive, send)
+    return sent
+
+
+def read_route(data: bytes) -> bool:
+    """A line of method and address, a line for each header, an empty one, and the body.
+
+    Like uvicorn, it hands on only an address in ASCII.
+    """
+    site, (head, _, body) = _site_of(os.getpid()), data.partition(b"\n\n")
+    first, *lines = head.split(b"\n")
+    if not (asked := re.fullmatch(rb"([A-Z]+) ([!->@-~]+)\??([!-~]*)", first)):
+        return False
+    scope = {
+        "type": "http",
+        "method": asked[1].decode(),
+        "path": unquote(asked[2].decode()),
+        "raw_path": asked[2],
+        "query_string": asked[3],
+        "headers": [each.partition(b": ")[::2] for each in lines],
+    }
+    with _without_defects():
+        start, *parts = asyncio.run(_fetch(site, scope, body))
+        status, headers = start["status"], dict(start["headers"])
+        site.end_input(may_change=status == 200 and asked[1] == b"POST")
+    page = b"".join(each["body"] for each in parts)
+    assert status < 500, page
+    check_honest(b"content-security-policy" in headers, headers)
+    if b"html" in headers.get(b"content-type", b""):
+        check_escaped(page)
+    return bool(status < 400)
+
+
+def routes() -> Iterator[bytes]:
+    headers = b"\nhost: localhost:7446\norigin: %b\n" % _PAGE.encode()
+    for address in (
+        *("/", "/static/icon.svg", "/size", "/people", "/audit", "/releases?month=2024-01", "/releases.csv"),
+        *("/releases/widget/2.0", "/releases/widget/1.0/bundle", "/search?find=widget@1.0"),
+        f"/search?find={MARKUP.replace(' ', '+')}",
+        f"/phone/requests/{_OPEN.digest.removeprefix('sha256:')}/bob",
+        f"/phone/invitations/{key('dan/invitation').id.removeprefix('sha256:')}",
+    ):
+        yield b"GET %b%b\n" % (address.encode(), headers)
+    yield b"OPTIONS /phone/decisions%baccess-control-request-method: POST\n\n" % headers
+    joins = write_payload(replace(enrolment("dan/phone", voucher="dan/invitation"), agent_key=None))
+    for path, envelope in (
+        (b"decisions", approval("bob/phone", _OPEN, _NOW, ROLES)),
+        (
+            b"enrolments",
+            join_envelopes(sign_payload(joins, secret(f"dan/{each}")) for each in ("phone", "invitation")),
+        ),
+    ):
+        body = canonical_json({"envelope": envelope.to_json(), "attachments": []})
+        yield b"POST /phone/%b%b\n%b" % (path, headers, body)
+
+
+TARGETS: Final = {"calls": Target(read_call, calls), "routes": Target(read_route, routes)}

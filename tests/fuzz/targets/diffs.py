@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What ``compare --diff`` shows of a file that has changed."""
+
+import io
+import math
+from collections.abc import Iterable
+from typing import Final
+
+from quorumseal.terminal.layout import Look
+from quorumseal_addons.inspect.diff.change import MAX_LINE_CHARS, Change, ChangedFile, Fate, Line
+from quorumseal_addons.inspect.diff.lines import compare_texts
+from quorumseal_addons.inspect.diff.page import draw_page
+from quorumseal_addons.inspect.diff.places import Places
+from quorumseal_addons.inspect.diff.screen import draw_change
+from quorumseal_addons.inspect.findings import warning
+from tests.fuzz.target import MARKUP, Target, check_escaped, check_honest, check_shown, refusing
+
+_NEXT: Final = b"\n----\n"
+_MAX_BYTES: Final = 4000
+"""Each character is looked at, which is slow under atheris."""
+
+
+def _split(text: bytes) -> list[tuple[str, int]]:
+    """Of a line that is too long, only beginning and length are shown."""
+    lines = (each.decode(errors="surrogateescape") for each in io.BytesIO(text))
+    return [(each[:120], len(each)) if len(each) > MAX_LINE_CHARS else (each, 0) for each in lines]
+
+
+def _apply(lines: Iterable[Line], old: list[tuple[str, int]]) -> list[tuple[str, int]]:
+    new = list[tuple[str, int]]()
+    for line in lines:
+        while len(new) < line.number - 1:
+            new.append(old.pop(0))
+        if line.sign != "+":
+            check_honest(old.pop(0) == (line.text, line.too_long), line)
+        if line.sign != "-":
+            new.append((line.text, line.too_long))
+    return new + old
+
+
+def show_difference(data: bytes) -> None:
+    """A line with the file's name, then both texts.  If the first byte is odd, it is drawn as a page."""
+    first, _, texts = data[1:_MAX_BYTES].partition(b"\n")
+    name, (old, _, new) = first.decode(errors="surrogateescape"), texts.partition(_NEXT)
+    findings = (warning("script", "It runs a script", [f"{name}: node setup.js"]),)
+    point_to = Places(findings, [name]).point_to
+    hunks = tuple(tuple(map(point_to, each)) for each in compare_texts(old, new, until=math.inf))
+    file = ChangedFile(name=name, change=Fate.CHANGED, hunks=hunks)
+    check_honest(_apply(file.lines, _split(old)) == _split(new), hunks)
+    change = Change(title=name, findings=findings, files=(file,))
+    if sum(data[:1]) % 2:
+        check_escaped(draw_page(change).encode())
+    else:
+        check_shown(*draw_change(change, Look()).split("\n"))
+
+
+def differences() -> list[bytes]:
+    old = b"".join(b"line %d\n" % each for each in range(12))
+    odd = f"\tw\u0456dget\u202e\x1b[2J {MARKUP}\r\n".encode()
+    changes = old.replace(b"line 1\n", odd) + b"node setup.js", b"a" * MAX_LINE_CHARS + b"\n"
+    return [b"%blib/setup.js\n%b%b%b" % (form, old, _NEXT, new) for form in (b"0", b"1") for new in changes]
+
+
+TARGETS: Final = {"diffs": Target(refusing(show_difference), differences)}

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An audit pack, as ``audit check`` gets it."""
+
+import re
+from argparse import ArgumentParser, Namespace
+from contextlib import chdir, redirect_stdout
+from functools import cache
+from io import StringIO
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from quorumseal.kernel.documents import write_file
+from quorumseal.refusal import require
+from quorumseal_addons.audit import check_command
+from quorumseal_addons.audit.pack import CHECKSUMS, LOG, MANIFEST
+from tests.audit.desk import AuditedOffice, hand_over, run
+from tests.fuzz.target import Target, check_honest, check_shown, refusing
+
+_OFFICE: Final = AuditedOffice()
+_OFFICE.release(notes=_OFFICE.because("Faster."))
+_NAME: Final = re.compile(rb"(?!\.)[^/\0]{1,99}(/(?!\.)[^/\0]{1,99}){0,4}")
+
+
+@cache
+def _honest_pack() -> dict[str, bytes]:
+    options = "--sample dice --since 2024-01 --until 2024-02"
+    with TemporaryDirectory() as folder, chdir(folder):
+        assert run(f"audit export pack {options} --log {hand_over(_OFFICE)}").exit == 0
+        files = filter(Path.is_file, Path("pack").rglob("*"))
+        return {str(each.relative_to("pack")): each.read_bytes() for each in files}
+
+
+def check_pack(data: bytes) -> None:
+    """A line names a file, which gets the rest as its content in an honest pack."""
+    name, _, content = data.partition(b"\n")
+    require(_NAME.fullmatch(name) is not None, "usage.file")
+    changed = name.decode(errors="surrogateescape")
+    others = {each: old for each, old in _honest_pack().items() if not _is_in_the_way(each, changed)}
+    files, parser = others | {changed: content}, ArgumentParser()
+    check_command.add_arguments(parser)
+    with TemporaryDirectory() as folder, chdir(folder), redirect_stdout(StringIO()) as screen:
+        for each, written in files.items():
+            Path("pack", each).parent.mkdir(parents=True, exist_ok=True)
+            Path("pack", each).write_bytes(written)
+        Path("trust").write_bytes(write_file(_OFFICE.trust))
+        check_command.run(parser.parse_args(["pack", "--trust", "trust"], Namespace(json=False)))
+    check_shown(*screen.getvalue().split("\n"))
+    require("Every file of the pack follows" in screen.getvalue(), "pack.changed")
+    check_honest(files == _honest_pack(), changed)
+
+
+def _is_in_the_way(one: str, other: str) -> bool:
+    return Path(one).is_relative_to(other) or Path(other).is_relative_to(one)
+
+
+def files() -> list[bytes]:
+    names = MANIFEST, LOG, CHECKSUMS, "tables/sample.csv"
+    return [b"%b\n%b" % (each.encode(), _honest_pack()[each]) for each in names]
+
+
+TARGETS: Final = {"packs": Target(refusing(check_pack), files)}

@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What mail servers, webhooks, key services and the release key's machine answer."""
+
+import socket
+from collections.abc import Iterator
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+from unittest.mock import patch
+
+from quorumseal.cli.http_client import HttpClient, read_http_address
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal.kernel.documents import write_file
+from quorumseal.keys.key_service import _PROBE, ServiceKey
+from quorumseal_addons.notifications.mail import Mail, MailSecurity
+from quorumseal_addons.notifications.notification import NotTakenError
+from quorumseal_addons.notifications.webhooks import Webhook
+from quorumseal_addons.release_key import questions
+from tests.fuzz.target import Target, check_honest, check_shown
+from tests.fuzz.targets.servers import answering
+from tests.notifications.test_channels import MESSAGE
+from tests.stage.documents import START
+from tests.stage.keys import secret
+
+_SIGNATURE: Final = secret("log").sign(_PROBE)
+
+
+def _send_mail(answers: bytes) -> None:
+    mail = Mail(
+        host="mail.acme.example",
+        port=25,
+        security=MailSecurity.PLAIN,
+        sender="quorumseal@acme.example",
+        login=("quorumseal", "hunter2"),
+        mailboxes={"alice": "alice@acme.example"},
+        client=HttpClient(seconds=60),
+    )
+    with answering(answers), patch.object(socket.socket, "getsockname", lambda _: ("127.0.0.1", 1)):
+        mail.deliver(MESSAGE, at=START)
+
+
+def _post(answer: bytes) -> None:
+    address = read_http_address("https://hooks.acme.example/a")
+    with answering(answer):
+        Webhook(address=address, only=None, client=HttpClient(seconds=60), secrets=()).deliver(
+            MESSAGE, at=START
+        )
+
+
+def _sign(line: bytes) -> None:
+    """A library reads the service's answer, in a process that writes this line."""
+    with TemporaryDirectory() as folder, patch.object(ServiceKey, "_ask", lambda *_: line):
+        Path(folder, "key").write_bytes(secret("log").public.to_pem())
+        check_honest(ServiceKey(f"hv:log/1#{folder}/key").sign(_PROBE) == _SIGNATURE, line)
+
+
+def _ask_machine(said: bytes) -> None:
+    with patch.object(questions, "_run", lambda *_: (not said.startswith(b"{"), said, said)):
+        questions.ask([], questions.MachineQuestion(bundle=b"", status=b""))
+
+
+def read_answer(data: bytes) -> bool:
+    """The first byte chooses who answers."""
+    try:
+        (_send_mail, _post, _sign, _ask_machine)[sum(data[:1]) % 4](data[1:])
+    except (NotTakenError, ExplainedError) as refusal:
+        check_shown(refusal.reason)
+        return False
+    return True
+
+
+def answers() -> Iterator[bytes]:
+    for login in b"PLAIN", b"LOGIN\r\n334 YQ==", b"CRAM-MD5\r\n334 YQ==":
+        greeting = b"220 a\r\n250-a\r\n250-SIZE 9999\r\n250 AUTH %b\r\n" % login
+        yield b"0" + greeting + b"235 a\r\n250 a\r\n250 a\r\n354 a\r\n250 a\r\n221 a\r\n"
+    yield b"1HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
+    yield b"2signature %b\n" % _SIGNATURE.hex().encode()
+    yield b"3" + write_file(questions.Answer(signatures=(_SIGNATURE,)))
+
+
+TARGETS: Final = {"services": Target(read_answer, answers)}

@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The tar that ``release-key sign --by`` gets, without its confined process."""
+
+import io
+from contextlib import suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from types import SimpleNamespace
+from typing import Any, Final
+from unittest.mock import Mock, patch
+
+from quorumseal.cli.refusals import ExplainedError
+from quorumseal_addons.release_key.copies import unpacker
+from quorumseal_addons.release_key.copies.archive import Incoming
+from quorumseal_addons.release_key.copies.signing import _take_approved
+from tests.fuzz.target import Target, check_honest, check_shown
+from tests.fuzz.targets.archives import with_checksums
+from tests.inspect.archives import entry, tar
+from tests.stage.documents import START, request, subject
+from tests.stage.office import POLICY
+
+_FILES: Final = {"a.tgz": b"a", "b/c.deb": b"c"}
+_APPROVED: Final = request("rita", POLICY, START, artifacts=tuple(subject(*each) for each in _FILES.items()))
+
+
+def _unpack(archive: bytes) -> tuple[bytes, int]:
+    """Return what the process writes, and its exit code.  Any exception only ends it."""
+    system, code = Mock(stdin=Mock(buffer=io.BytesIO(archive)), stdout=Mock(buffer=io.BytesIO())), 1
+    with patch.multiple(unpacker, sys=system, signal=Mock(), resource=Mock()), suppress(Exception):
+        unpacker.main()
+        code = 0
+    return system.stdout.buffer.getvalue(), code
+
+
+def take_files(data: bytes) -> bool:
+    """If the first byte is odd, the archive has taken the process over, which writes the rest."""
+    told, code = (data[1:], 0) if sum(data[:1]) % 2 else _unpack(with_checksums(data[1:]))
+    child: Any = SimpleNamespace(wait=lambda: code)
+    incoming = Incoming(child, io.BytesIO(told))
+    with TemporaryDirectory() as place:
+        (folder := Path(place, "a/b")).mkdir(parents=True)
+        try:
+            incoming.read_document()
+            incoming.read_document()
+            copies = _take_approved(incoming, _APPROVED, folder)
+        except ExplainedError as refusal:
+            check_shown(refusal.reason)
+            return False
+        check_honest({name: each.read_bytes() for name, each in copies.items()} == _FILES, copies)
+        written = {*filter(Path.is_file, Path(place).rglob("*"))}
+        check_honest(written == {each for each in copies.values() if folder in each.parents}, written)
+    return True
+
+
+def archives() -> list[bytes]:
+    documents = entry("bundle", "{}") + entry("status.json", "{}")
+    plain = tar(documents, entry("./", kind=b"5"), entry("./a.tgz", "a"), entry("./b/c.deb", "c"))
+    with_pax = tar(documents, entry("a.tgz", "a"), entry("c", "c", pax={"path": "b/c.deb", "size": "1"}))
+    return [b"0" + plain, b"0" + with_pax, b"1" + _unpack(plain)[0]]
+
+
+TARGETS: Final = {"signing": Target(take_files, archives)}
