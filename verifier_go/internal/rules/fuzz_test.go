@@ -98,6 +98,8 @@ func fuzzDrafts(f *testing.F, name string) {
 			honest[theft] = append(honest[theft], judge(f, lines, theft, false)...)
 			if strings.Contains(draft, "\n!") == (name == "status") {
 				f.Add(fmt.Append(nil, theft, draft))
+				// Changes of bytes seldom make a forgery that lacks nothing but its signatures.
+				f.Add(fmt.Append(nil, theft, strings.ReplaceAll(draft, `"version":"1.0"`, `"version":"6.6"`)))
 			}
 		}
 		if said := judge(f, lines, stoleNothing, false); len(said) != 1+strings.Count(draft, "\n!") {
