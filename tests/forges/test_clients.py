@@ -3,6 +3,7 @@
 
 from collections.abc import Callable, Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 from threading import Barrier
 from typing import Any
@@ -374,3 +375,13 @@ def test_a_gate_that_starts_again_repeats_no_comment(
     for text in ("waits for carol", "waits for carol", "waits for dan", "waits for carol"):
         GitLab(tmp_path / "token", double.url).explain(GITLAB_JOB, held, text)
     assert len(run.notes) == 3
+
+
+@pytest.mark.parametrize("commit", ["a b", "\ud800"], ids=["a space", "a lone surrogate"])
+def test_a_commit_that_no_address_can_hold_does_not_end_the_gate(
+    commit: str, gitlab: GitLab, double: GitLabDouble
+) -> None:
+    double.push_tag("v1.0", FILES, commit=commit)
+    with suppress(HeldError):
+        for held in gitlab.find_held_jobs(GITLAB_JOB).jobs:
+            gitlab.reject(GITLAB_JOB, held, "carol said so")

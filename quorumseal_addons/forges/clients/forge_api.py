@@ -141,7 +141,8 @@ def read_redirect(answer: HttpAnswer, forge: str) -> HttpAddress:
 def read_answer(answer: HttpAnswer, forge: str) -> Fields:
     """Read JSON leniently: a forge's answers hold what people wrote into commits."""
     try:
-        said = json.loads(answer.body)
+        # Written again, since no address or document can hold a lone surrogate.
+        said = json.loads(json.dumps(json.loads(answer.body), ensure_ascii=False).encode(errors="replace"))
     except (ValueError, RecursionError):
         raise HeldError(f"{forge}'s answer is no JSON.") from None
     return Fields({"items": said} if isinstance(said, list) else said, f"{forge}'s answer")

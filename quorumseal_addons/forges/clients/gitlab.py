@@ -174,7 +174,7 @@ class GitLab:
 
     def _comment(self, guarded: GuardedJob, held: HeldJob, text: str) -> None:
         """Comment on the job's commit; a gate that starts again does not repeat its last words."""
-        place, note = f"repository/commits/{held.runs.commit}/comments", write_comment(text)
+        place, note = f"repository/commits/{quote(held.runs.commit)}/comments", write_comment(text)
         said = self._read(guarded, f"{place}?per_page=100").objects("items")
         if note not in [each.text("note") for each in said[-1:]]:
             self._call(guarded, "POST", place, {"note": note})
@@ -202,7 +202,7 @@ class GitLab:
         if runs != guarded.workflow:
             raise HeldError(f"GitLab runs {quoted(str(runs))}, and agent.toml names {guarded.workflow}.")
         file = quote(guarded.workflow, safe="")
-        return self._call(guarded, "GET", f"repository/files/{file}/raw?ref={commit}").body
+        return self._call(guarded, "GET", f"repository/files/{file}/raw?ref={quote(commit)}").body
 
     def _find_commit(self, guarded: GuardedJob, tag: str) -> str | None:
         """Return the commit that a tag names now; nothing if there is no such tag."""
