@@ -25,6 +25,7 @@ MODULES: Final = {
     "log": "log statements passkeys policy copies",
     "wire": "invitations call-tokens parcels messages",
     "servers": "http images timestamps job-tokens forges",
+    "gate": "gate",
     "shares": "shares",
     "phone": "phone",
     "builds": "evidence provenance uploads",
