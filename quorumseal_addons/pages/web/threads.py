@@ -32,10 +32,10 @@ class PageThreads:
         self._busy += 1
         done = asyncio.get_running_loop().run_in_executor(self._pool, work)
         done.add_done_callback(self._finish)
-        try:
-            return await asyncio.wait_for(asyncio.shield(done), MAX_PAGE_SECONDS)
-        except TimeoutError:
-            raise Refusal(BUSY) from None
+        await asyncio.wait([done], timeout=MAX_PAGE_SECONDS)
+        if not done.done():
+            raise Refusal(BUSY)
+        return done.result()
 
     def close(self) -> None:
         self._pool.shutdown(cancel_futures=True)
