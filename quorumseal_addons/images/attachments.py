@@ -160,8 +160,9 @@ def _change_tag(
 
 def _entries_of_tag(found: FetchedManifest | None, lists: str) -> list[dict[str, Any]] | None:
     """Return the entries of a tag's list, or None if it is malformed: other tools may still read it."""
-    with suppress(ImageError):
+    with suppress(ImageError, ValueError):
         listed = [] if found is None else objects_in(found.read(), lists)
+        _json({lists: listed})  # 1e999 would be written back as Infinity, which no registry takes
         return listed if all(map(digest_in, listed)) else None
     return None
 
@@ -180,7 +181,7 @@ def _document(media_type: str, **said: Any) -> FetchedManifest:
 
 
 def _json(said: Mapping[str, Any]) -> bytes:
-    return json.dumps(said, separators=(",", ":"), sort_keys=True).encode()
+    return json.dumps(said, separators=(",", ":"), sort_keys=True, allow_nan=False).encode()
 
 
 def add_signature(

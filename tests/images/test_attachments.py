@@ -215,6 +215,16 @@ def _publish_over(registry: SmallRegistry, there: dict[str, object]) -> None:
     assert len(signed.data) <= MAX_MANIFEST_BYTES
 
 
+def test_a_number_that_json_cannot_write_back_keeps_no_signature_from_being_removed(
+    registry: SmallRegistry,
+) -> None:
+    layers = [{"digest": IMAGE, "annotations": {"ours": "a"}}, {"digest": IMAGE, "more": 0.5}]
+    there = json.dumps({"layers": layers}).replace("0.5", "1e999").encode()
+    registry.repository().push_manifest(f"{TAG}.sig", FetchedManifest(data=there, media_type=MANIFEST))
+    remove_signatures(registry.repository(), IMAGE, {"ours": "a"})
+    assert registry.repository().fetch_manifest(f"{TAG}.sig").read()["layers"] == []
+
+
 @pytest.mark.parametrize("listed", [b"{}", b'{"manifests": [1]}', b'{"manifests": {}}', b"[]"])
 def test_a_list_that_is_none_is_refused(registry: SmallRegistry, listed: bytes) -> None:
     place = LIST if registry.lists_referrers else f"GET /v2/widget/manifests/{TAG}"
