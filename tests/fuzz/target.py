@@ -26,6 +26,7 @@ MODULES: Final = {
     "wire": "invitations call-tokens parcels messages",
     "servers": "http images timestamps job-tokens forges",
     "gate": "gate",
+    "registries": "registries",
     "shares": "shares",
     "phone": "phone",
     "builds": "evidence provenance uploads",

@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The way to the files beside an image and to its layers, and the lists that the coordinator writes back."""
+
+import json
+import re
+import tarfile
+from collections.abc import Callable, Iterator
+from functools import partial
+from io import BytesIO
+from typing import Final
+
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal_addons.images import attachments
+from quorumseal_addons.images.image import inspect_image
+from quorumseal_addons.images.registry import INDEX, MANIFEST, Repository
+from quorumseal_addons.inspect.contents.registry_images import ImagePart, _save
+from tests.fuzz.target import Target, check_honest, refusing
+from tests.fuzz.targets.exchanges import NEXT, listening, ok
+from tests.fuzz.targets.servers import _repository
+
+_IMAGE: Final = digest_of(b"{}")
+_MARK: Final = {"ours": "a"}
+
+
+def _fetch_attachments(repository: Repository, answers: bytes) -> None:
+    for data in attachments.fetch_attachments(repository, _IMAGE, "kind"):
+        check_honest(digest_of(data).encode() in answers, data)
+
+
+def _save_layers(repository: Repository, _: bytes) -> None:
+    platform, copy = inspect_image(repository, "latest").platforms[0], BytesIO()
+    _save(ImagePart(repository=repository, platform=platform, first_layer=0), copy)
+    with tarfile.open(fileobj=BytesIO(copy.getvalue())) as saved:
+        found = {
+            digest_of(file.read()) for each in saved.getmembers()[2:] if (file := saved.extractfile(each))
+        }
+    check_honest(found == {each.digest for each in platform.layers}, found)
+
+
+_CALLS: Final[tuple[Callable[[Repository, bytes], None], ...]] = (
+    _fetch_attachments,
+    _save_layers,
+    lambda repository, _: attachments.push_attachment(repository, _IMAGE, "kind", b"a"),
+    lambda repository, _: attachments.remove_attachments(repository, _IMAGE, "kind", _MARK),
+    lambda repository, _: attachments.remove_signatures(repository, _IMAGE, _MARK),
+)
+
+
+def read_answers(data: bytes) -> None:
+    """The first byte chooses who calls.  ``<d1>`` is the digest of the body of the next answer."""
+    answers, digests = list[bytes](), [_IMAGE.encode()] * 10
+    for each in reversed(data[1:].split(NEXT)[:20]):
+        answers.insert(0, re.sub(rb"<d(\d)>", lambda mark: digests[-int(mark[1])], each))
+        digests.append(digest_of(answers[0].partition(b"\r\n\r\n")[2]).encode())
+    with listening(said := NEXT.join(answers)) as calls:
+        try:
+            _CALLS[sum(data[:1]) % len(_CALLS)](_repository(), said)
+        finally:
+            for call in calls:
+                if call.headers.get("Content-Type") in (INDEX, MANIFEST):
+                    json.loads(call.body or b"", parse_constant=partial(check_honest, False))
+
+
+def answers() -> Iterator[bytes]:
+    there, made, missing = ok(""), b"HTTP/1.1 201\r\n\r\n", b"HTTP/1.1 404\r\n\r\n"
+    entry = {"artifactType": "kind", "digest": "<d1>", "size": 1}
+    ours, theirs = entry | {"annotations": _MARK}, entry | {"annotations": {}}
+    listed, empty = ok({"manifests": [entry]}, INDEX), ok({"manifests": []}, INDEX)
+    attached = [ok({"artifactType": "kind", "layers": [entry], "annotations": _MARK}, MANIFEST), ok("a")]
+    image = {"config": {"digest": "<d1>"}, "layers": [{"digest": "<d2>", "size": 5}]}
+    written = {
+        "artifactType": "kind",
+        "config": {"digest": _IMAGE, "mediaType": "application/vnd.oci.empty.v1+json", "size": 2},
+        "layers": [{"digest": digest_of(b"a"), "mediaType": "kind", "size": 1}],
+        "mediaType": MANIFEST,
+        "schemaVersion": 2,
+        "subject": {"digest": _IMAGE, "mediaType": MANIFEST, "size": 2},
+    }
+    pushed = [listed, ok({"annotations": {}} | written, MANIFEST), ok("a")]
+    for call, each in (
+        (0, [listed, *attached]),
+        (0, [missing, listed, *attached]),
+        (1, [ok(image, MANIFEST), ok({"os": "linux"}), ok("layer")]),
+        (2, [ok({}, MANIFEST), there, there, made, empty, *pushed]),
+        (3, [listed, attached[0], there, missing]),
+        (3, [missing, ok({"manifests": [ours, theirs]}, INDEX), made, empty]),
+        (4, [ok({"layers": [ours, theirs]}, MANIFEST), there, made, missing, missing]),
+    ):
+        yield bytes([call]) + NEXT.join(each)
+
+
+TARGETS: Final = {"registries": Target(refusing(read_answers), answers)}
