@@ -28,6 +28,7 @@ MODULES: Final = {
     "gate": "gate",
     "registries": "registries",
     "shares": "shares",
+    "answers": "answers",
     "phone": "phone",
     "builds": "evidence provenance uploads",
     "coordinator": "calls routes",
