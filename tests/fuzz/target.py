@@ -29,6 +29,7 @@ MODULES: Final = {
     "registries": "registries",
     "shares": "shares",
     "answers": "answers",
+    "rounds": "rounds",
     "phone": "phone",
     "builds": "evidence provenance uploads",
     "coordinator": "calls routes",
