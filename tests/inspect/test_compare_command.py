@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What people see of two files, as the command prints it."""
 
+import hashlib
 import json
 import subprocess
 from collections.abc import Mapping
@@ -84,6 +85,23 @@ def test_the_source_repository_shows_code_and_build_files_that_it_does_not_have(
     lines = [line.strip(" │") for line in capsys.readouterr().out.splitlines()]
     assert lines[2] == "m4/build-to-host.m4"
     assert lines[4] == "index.js"
+
+
+@pytest.mark.slow
+def test_a_submodule_that_is_named_by_a_files_digest_is_not_its_source(
+    tmp_path: Path, repository: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    digest = hashlib.sha1(b"blob 4\0worm").hexdigest()  # noqa: S324 - git's name for the bytes
+    git = ["git", "-C", str(repository), "-c", "user.name=x", "-c", "user.email=x@x.example"]
+    for words in (
+        ["update-index", "--add", "--cacheinfo", f"160000,{digest},vendor"],
+        ["commit", "-qm", "a"],
+    ):
+        subprocess.run([*git, *words], check=True)
+    old = pack(tmp_path / "old.tgz", {"package.json": MANIFEST, "index.js": "1"})
+    new = pack(tmp_path / "new.tgz", {"package.json": MANIFEST, "index.js": "worm"})
+    assert main(["compare", old, new, "--source", str(repository)]) == 3
+    assert "index.js" in capsys.readouterr().out
 
 
 def test_a_source_that_is_no_commit_is_refused(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

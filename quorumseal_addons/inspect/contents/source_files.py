@@ -38,8 +38,9 @@ def read_source_files(source: str) -> SourceFiles:
     folder, commit = (source, "HEAD") if Path(source).is_dir() else (".", source)
     name = _run_git(folder, "rev-parse", "--verify", "--end-of-options", f"{commit}^{{commit}}").strip()
     listed = _run_git(folder, "ls-tree", "-rz", "--full-tree", name).split("\0")
-    entries = (entry.partition("\t") for entry in listed if entry)
-    return {path: about.split()[2] for about, _, path in entries}
+    entries = (entry.partition("\t") for entry in listed)
+    # Not submodules: their commits are elsewhere, so one could be named by the digest of any file.
+    return {path: about.partition(" blob ")[2] for about, _, path in entries if " blob " in about}
 
 
 def _run_git(folder: str, *words: str) -> str:
