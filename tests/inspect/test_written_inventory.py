@@ -67,6 +67,7 @@ def _changed(old: bytes, new: bytes) -> bytes:
         ("one name twice", _changed(b"\0\0\0\1c\0\0\0\1d", b"\0\0\0\1c\0\0\0\1c")),
         ("another encoding", _changed(b"app", b"a\xffp")),
         ("an unknown flag", _changed(b"\x0f" + b"\xcd" * 32, b"\x1f" + b"\xcd" * 32)),
+        ("git's digest without its flag", _changed(b"\x0f" + b"\xcd" * 32, b"\x07" + b"\xcd" * 32)),
     ],
     ids=lambda row: row[0],
 )

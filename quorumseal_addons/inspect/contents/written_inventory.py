@@ -134,8 +134,8 @@ class _Reader:
     def _read_file(self) -> ContainedFile:
         size, longest_line, flags, digest, git_digest = _FILE.unpack_from(self._data, self._at)
         self._at += _FILE.size
-        if flags > _ALL_FLAGS:
-            raise ValueError("the inventory is damaged: a file has an unknown flag")
+        if flags > _ALL_FLAGS or (any(git_digest) and not flags & _HAS_GIT_DIGEST):
+            raise ValueError("the inventory is damaged: a file has the wrong flags")
         return ContainedFile(
             size=size,
             digest=digest.hex(),
