@@ -27,6 +27,7 @@ MODULES: Final = {
     "servers": "http images timestamps job-tokens forges",
     "gate": "gate",
     "registries": "registries",
+    "children": "children",
     "shares": "shares",
     "answers": "answers",
     "rounds": "rounds",
