@@ -28,6 +28,7 @@ MODULES: Final = {
     "gate": "gate",
     "registries": "registries",
     "children": "children",
+    "places": "places",
     "shares": "shares",
     "answers": "answers",
     "rounds": "rounds",
