@@ -35,8 +35,8 @@ _REQUEST: Final = write_payload(request("rita", FIRST.policy, START))
 
 def _search_folder(data: bytes) -> None:
     """A name, and on the next line the request, of a bundle beside the honest one."""
-    name, _, payload = data.partition(b"\n")
-    name = os.fsdecode(name[:200].replace(b"/", b"").replace(b"\0", b""))
+    line, _, payload = data.partition(b"\n")
+    name = os.fsdecode(line[:200].replace(b"/", b"").replace(b"\0", b""))
     question = Question(files=(File(path=ARTIFACT, sha256=subject().digest.sha256),))
     with TemporaryDirectory() as folder:
         other, honest = Path(folder, name + SUFFIX), Path(folder, "z" * 201 + SUFFIX)
