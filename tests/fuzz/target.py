@@ -29,6 +29,7 @@ MODULES: Final = {
     "registries": "registries",
     "children": "children",
     "places": "places",
+    "neighbours": "neighbours",
     "shares": "shares",
     "answers": "answers",
     "rounds": "rounds",
