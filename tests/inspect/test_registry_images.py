@@ -91,6 +91,13 @@ def test_an_image_is_compared_with_the_one_before(
     assert [name for change in found for name in change.quotes] == named
 
 
+def test_a_lower_file_that_is_no_longer_covered_counts_again(registry: SmallRegistry) -> None:
+    tamed = app("1.0", entry("usr", kind=FOLDER), entry("usr/bin", kind=FOLDER), entry("usr/bin/su", ELF))
+    small_image(layers=[BASE, EMPTY, tamed], config={"config": RUNS}).place(registry, "1.0")
+    found = compare(registry, [BASE, EMPTY, app("1.1")])
+    assert [(each.code, each.quotes) for each in found] == [("set-uid", ("usr/bin/su",))]
+
+
 def test_a_layer_that_both_images_have_is_not_fetched(registry: SmallRegistry) -> None:
     registry.heard.clear()
     assert compare(registry, [BASE, EMPTY, app("1.1")]) == []

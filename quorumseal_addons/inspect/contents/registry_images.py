@@ -2,7 +2,7 @@
 """What is new inside an image of a registry since the one before, for each of its platforms.
 
 Most images share their lower layers with the one before.  Those are read only if something above them is
-unusual: it may have been there already.
+unusual or gone.  So it may go unsaid that a changed file is one that a lower layer runs by itself.
 """
 
 import hashlib
@@ -215,7 +215,8 @@ def _compare(old: ImagePart | None, new: ImagePart, reader: ImageReader) -> Iter
     old_upper, new_upper = reader.read(*(replace(each, first_layer=shared) for each in (old, new)))
     needs_lower = LOWER_LAYERS_NEEDED in (old_upper.incomplete, new_upper.incomplete)
     changes = compare_inventories(_ignore_lower(old_upper), _ignore_lower(new_upper), until=reader.until)
-    if shared and (needs_lower or any(each.is_warning for each in changes)):
+    uncovers = old_upper.files.keys() - new_upper.files.keys()  # a lower file of such a name counts again
+    if shared and (needs_lower or uncovers or any(each.is_warning for each in changes)):
         try:
             old_whole, new_whole = reader.read(old, new)
         except Refusal as reason:
