@@ -40,6 +40,7 @@ MODULES: Final = {
     "diffs": "diffs",
     "signing": "signing",
     "services": "services",
+    "comparisons": "comparisons",
 }
 """Each in ``targets``, with its targets.  They are loaded late, so that atheris can change their code."""
 NAMES: Final = {name: module for module, names in MODULES.items() for name in names.split()}
