@@ -41,6 +41,7 @@ MODULES: Final = {
     "signing": "signing",
     "services": "services",
     "comparisons": "comparisons",
+    "uses": "uses",
 }
 """Each in ``targets``, with its targets.  They are loaded late, so that atheris can change their code."""
 NAMES: Final = {name: module for module, names in MODULES.items() for name in names.split()}
