@@ -42,6 +42,7 @@ MODULES: Final = {
     "services": "services",
     "comparisons": "comparisons",
     "uses": "uses",
+    "outputs": "outputs",
 }
 """Each in ``targets``, with its targets.  They are loaded late, so that atheris can change their code."""
 NAMES: Final = {name: module for module, names in MODULES.items() for name in names.split()}
