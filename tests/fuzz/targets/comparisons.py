@@ -72,7 +72,8 @@ def _compare_images(shared: bytes, old: bytes, new: bytes) -> bool:
     before, now = ImageReader(InventoryMemory(), math.inf).read(*images)
     if before.incomplete or now.incomplete:
         return False
-    alarms = [each for each in find_changes(before, now) if each.mark is Mark.ALARM]
+    known = [*find_changes(before, before)]  # such as a hidden name: the review before has had that alarm
+    alarms = [each for each in find_changes(before, now) if each.mark is Mark.ALARM and each not in known]
     check_honest(not alarms or any(each.is_warning for each in said), alarms)
     return True
 
