@@ -7,12 +7,14 @@ from typing import Final
 
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
+from quorumseal.terminal.foreign_text import visible
 from quorumseal.terminal.words import count_text
 from quorumseal.value import Value
 
 MAX_LINE_CHARS: Final = 1_000
 """A longer line is minified, or made to hide something."""
 CAVEAT: Final = "From the packages themselves. No program judged what the code does."
+_ENDS: Final = {"\r\n": "␍", "\n": "", "": "⟨no line end⟩"}
 
 
 @unique
@@ -107,3 +109,9 @@ class Change(Value):
         unread = sum(each.unread is not None for each in self.files)
         counts = f"{count_text(len(self.files), 'file')}, +{added:,} -{gone:,} lines"
         return f"{counts}; {unread:,} not looked into" if unread else counts
+
+
+def line_text(line: Line) -> str:
+    end, sign = next(each for each in _ENDS.items() if line.text.endswith(each[0]))
+    text = line.text.removesuffix(end).expandtabs(4)
+    return visible(text, limit=len(text)) + (f"⟨… {line.too_long:,} characters⟩" if line.too_long else sign)

@@ -5,8 +5,7 @@ from pathlib import Path
 
 from markupsafe import Markup, escape
 
-from quorumseal_addons.inspect.diff.change import CAVEAT, Change
-from quorumseal_addons.inspect.diff.screen import line_text
+from quorumseal_addons.inspect.diff.change import CAVEAT, Change, line_text
 from quorumseal_addons.pages.rendering import STATIC, environment
 
 

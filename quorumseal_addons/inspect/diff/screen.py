@@ -10,11 +10,10 @@ from quorumseal.terminal.foreign_text import as_name, visible
 from quorumseal.terminal.layout import GAP, Look, break_word, columns
 from quorumseal.terminal.screen import Screen
 from quorumseal.value import plain
-from quorumseal_addons.inspect.diff.change import CAVEAT, Change, ChangedFile, Line
+from quorumseal_addons.inspect.diff.change import CAVEAT, Change, ChangedFile, Line, line_text
 from quorumseal_addons.inspect.findings_screen import draw_unsigned_findings
 
 _FENCE, _GOES_ON = " │ ", " ┆ "
-_ENDS: Final = {"\r\n": "␍", "\n": "", "": "⟨no line end⟩"}
 _TINTS: Final = {"+": "94", "-": "2"}
 """Green is for what was proved."""
 
@@ -51,12 +50,6 @@ def _draw_line(line: Line, look: Look) -> str:
     parts = break_word(line_text(line), look.width - len(line.sign + _FENCE))
     rows = (line.sign + (_GOES_ON if number else _FENCE) + part for number, part in enumerate(parts))
     return "".join(look.tint(row, _TINTS.get(line.sign)) + "\n" for row in rows)
-
-
-def line_text(line: Line) -> str:
-    end, sign = next(each for each in _ENDS.items() if line.text.endswith(each[0]))
-    text = line.text.removesuffix(end).expandtabs(4)
-    return visible(text, limit=len(text)) + (f"⟨… {line.too_long:,} characters⟩" if line.too_long else sign)
 
 
 def draw_in_form(change: Change, form: DiffForm, look: Look) -> str:
