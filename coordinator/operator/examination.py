@@ -42,7 +42,7 @@ def examine(folder: Path) -> Iterator[Diagnosis]:
     settings = read_settings(Folder(path=folder, is_named=folder != Folder.usual().path))
     at = datetime.now(UTC)
     said = set[str]()  # the running coordinator and its database may tell of the same fault
-    # The first fault is the next step, and starting it is none while anything else is wrong.
+    # The first fault becomes the last line, and "Start it" helps only when nothing else is wrong.
     for part in (_examine_database, _examine_keys, _examine_certificate, _examine_places, _examine_process):
         found: list[Diagnosis] = []
         try:

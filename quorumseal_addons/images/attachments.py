@@ -162,7 +162,7 @@ def _entries_of_tag(found: FetchedManifest | None, lists: str) -> list[dict[str,
     """Return the entries of a tag's list, or None if it is malformed: other tools may still read it."""
     with suppress(ImageError, ValueError):
         listed = [] if found is None else objects_in(found.read(), lists)
-        _json({lists: listed})  # 1e999 would be written back as Infinity, which no registry takes
+        _json({lists: listed})  # 1e999 would be written back as Infinity, which is no JSON
         return listed if all(map(digest_in, listed)) else None
     return None
 
