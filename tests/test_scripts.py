@@ -18,7 +18,6 @@ MEASUREMENTS = {  # its options, the programs that it needs, and words of its la
     "clouds": ("--help", "", "already"),  # a whole run needs the clouds' libraries
     "compare": ("--smallest", "gzip", "(aim 128)"),
     "diffs": ("--only debug", "npm diff", "1 of 1 pairs agree"),
-    "gate": ("", "", "processor seconds for each job"),
     "jobs": ("--help", "", "registry."),  # a whole run needs the registry
     "older": ("--help", "", "exit"),  # a whole run needs the history
     "reading": ("--help", "", "answers.txt"),  # a whole run needs the registries

@@ -45,9 +45,8 @@ def require_known_tables(file: Path, known: Collection[str]) -> None:
     for name, value in read_all_settings(file).items():
         if isinstance(value, dict) and name not in known:
             reason = f"Nothing reads the table [{visible(name)}] of {as_word(str(file))}"
-            raise ExplainedError(
-                "usage.settings", reason, f"Rename it, and restart. Known: {', '.join(known)}."
-            )
+            next_step = f"Rename it, and restart. Known: {', '.join(known)}." if known else "Remove it."
+            raise ExplainedError("usage.settings", reason, next_step)
 
 
 def _mistake(file: Path, error: Exception) -> ExplainedError:

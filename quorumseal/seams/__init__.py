@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """Where add-ons meet the core.  ``quorumseal.cli.table`` names their modules as strings.
 
-A command or a service asks its ``host``.  A command may also make ``requests`` as a machine, or
-``proposals``.  ``inspectors`` and the readers of ``images`` and ``diffs`` each run as a ``child_process``.
+A command or a service asks its ``host``.  A command may also make ``proposals``.
+``inspectors`` and the readers of ``images`` and ``diffs`` each run as a ``child_process``.
 ``outlets`` are the coordinator's services that follow the log; ``releases`` has those that publish and
 withdraw, and ``deliveries`` what they keep.  ``calls`` reach them from an agent, and ``passkeys`` is for
 people who have no agent.

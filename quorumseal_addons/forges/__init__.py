@@ -1,11 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The gate: GitHub or GitLab holds a job, the gate asks the quorum, and only a proof lets the job run.
+"""Lets a CI job at GitHub or GitLab request a release with its OIDC token instead of a stored key.
 
-``answer`` is its one rule.  ``gate`` applies it to each ``held_job`` that the ``clients`` find, with what
-the ``build`` has left and what ``quorum`` has verified.  People approve the ``pipeline_job`` with the
-files.  ``gate_command`` runs it by the ``settings``, with ``background_calls`` to the forge, and prints
-``messages``.
-
-Without a gate, a job asks by its ``job_token``, which each approver's agent checks in ``job_review``.
-``as_job`` sends it to the coordinator's ``door``.
+``as_job`` runs in the job and sends the request to the coordinator, where ``door`` admits it and signs it.
+Approvers do not trust that signature: their agents check the token again in ``job_review``.  ``job_token``
+contains the token checks that the coordinator and the agents share.
 """

@@ -3,6 +3,5 @@
 
 The ``inspector`` is the child process that a review asks, and ``compare_command`` the same for anybody.
 ``formats`` read archives, ``installers`` know what runs by itself, ``contents`` says what is new, and
-``evidence`` what reports say.  Hostile bytes are read under ``confinement``.  ``rebuilds`` is a service of a
-machine's agent.
+``evidence`` what reports say.  Hostile bytes are read under ``confinement``.
 """

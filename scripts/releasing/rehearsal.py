@@ -9,7 +9,6 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
 import tomllib
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -23,8 +22,8 @@ from tests.stage.team import Team, gather
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLE = ROOT / "docs/examples/releasing"
 MAX_REBUILD_SECONDS = 1800
-PASSED_ON = ("BASE", "GOCACHE", "GOMODCACHE", "GOPROXY", "SSL_CERT_FILE")
-"""An agent gives its build no variables.  Without GOCACHE, Go compiles everything anew."""
+PASSED_ON = ("PATH", "BASE", "GOCACHE", "GOMODCACHE", "GOPROXY", "SSL_CERT_FILE")
+"""The only variables that the second build inherits.  Without GOCACHE, Go compiles everything again."""
 
 
 def run(*words: str | Path, cwd: Path | None = None) -> str:
@@ -108,33 +107,32 @@ def sign(team: Team, name: str, line: str) -> str:
 
 
 def rebuild(team: Team, files: Path, version: str, repository: Path) -> None:
-    elsewhere = team.machine("elsewhere")
-    variables = [f"{name}={os.environ[name]}" for name in PASSED_ON if name in os.environ]
-    variables += [f"TMPDIR={elsewhere}", "TZ=Pacific/Kiritimati", "LC_ALL=C"]
-    # The agent removes its build once the release is decided, so the digests are kept.
-    script = 'umask 077 && "$1" "$2" && cp SHA256SUMS "$TMPDIR/part" && mv "$TMPDIR/part" "$TMPDIR/sums"'
-    command = ["env", *variables, "sh", "-c", script, "-", str(EXAMPLE / "rebuild"), str(repository)]
+    """Build the tag again outside the agent, and let ``approve_matching`` approve the result."""
+    elsewhere, built = team.machine("elsewhere"), team.folder / "built"
+    variables = {name: os.environ[name] for name in PASSED_ON if name in os.environ}
+    variables |= {"HOME": str(elsewhere), "TMPDIR": str(elsewhere), "TZ": "Pacific/Kiritimati", "LC_ALL": "C"}
+    built.mkdir()
+    command = [str(EXAMPLE / "rebuild"), str(repository), version, str(built)]
+    subprocess.run(command, env=variables, umask=0o077, timeout=MAX_REBUILD_SECONDS, check=True)
+    rebuilt = built / f"quorumseal@{version}"
+    first, second = ((folder / "SHA256SUMS").read_text().splitlines() for folder in (files, rebuilt))
+    for line in set(second) - set(first):
+        print(f"differs: {line}")
+    expect("another folder, time, zone and umask give the same digests", first == second)
+
     settings = team.machine("rebuilder") / ".quorumseal/agent.toml"
-    added = f'artifacts = "built"\napprove_matching = true\n[rebuild]\ncommand = {json.dumps(command)}\n'
-    settings.write_text(settings.read_text() + added)
-    log, sums = team.folder / "rebuilder.log", elsewhere / "sums"
+    settings.write_text(
+        f"{settings.read_text()}artifacts = {json.dumps(str(built))}\napprove_matching = true\n"
+    )
+    log = team.folder / "rebuilder.log"
     with log.open("w") as written:
         agent = team.spawn("rebuilder", "agent run", stdout=written, stderr=written)
     try:
-        until = time.monotonic() + MAX_REBUILD_SECONDS
-        while not sums.exists():
-            if agent.poll() is not None or "rebuild for" in log.read_text() or time.monotonic() > until:
-                raise SystemExit("FAILED: the rebuild")
-            time.sleep(1)
-        first, second = (each.read_text().splitlines() for each in (files / "SHA256SUMS", sums))
-        for line in set(second) - set(first):
-            print(f"differs: {line}")
-        expect("another folder, time, zone and umask give the same digests", first == second)
         waits = [team.spawn(name, f"wait quorumseal@{version} --timeout 280") for name in ("alice", "bob")]
         ended = [team.finish(each, ends=None).exit for each in waits]
         expect("the rebuilder approves, and the release is published", ended == [0, 0])
     finally:
-        agent.terminate()  # it ends its build
+        agent.terminate()
         team.finish(agent, ends=None)
         print(log.read_text(), flush=True)
 

@@ -26,13 +26,11 @@ MAX_ADD_ON_SECONDS: Final = 15.0
 _PAUSE_SECONDS: Final = 0.2
 
 
-def fetch_published(
-    agent: Agent, case: Case | None, *, wait_for_add_ons: bool = True
-) -> tuple[Published, VerifiedStatus]:
+def fetch_published(agent: Agent, case: Case | None) -> tuple[Published, VerifiedStatus]:
     """Return the status file, and the bundle of a case that stands."""
     known = agent.state
     request = case.request.digest if case else None
-    published = _wait_for_add_ons(agent, request) if wait_for_add_ons else agent.link.get_published(request)
+    published = _wait_for_add_ons(agent, request)
     since = agent.sync()  # the status may be newer than what was known, but must be of this very log
     try:
         status = open_status(published.status, agent.trust)

@@ -7,8 +7,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from quorumseal.cli.diagnoses import Diagnosis, fine, refused, warning, wrong
-from quorumseal.cli.settings import require_known_tables
-from quorumseal.cli.table import AGENT_TABLES
 from quorumseal.governance.advice import RENEWAL_NOTICE
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Rejection
@@ -50,7 +48,6 @@ def _examine_files(agent: Agent) -> Iterator[Diagnosis]:
     if agent.replica.file.run("PRAGMA quick_check") != [("ok",)]:
         raise damaged(agent.home)
     yield fine("Your copy of the log is sound")
-    require_known_tables(agent.home.settings_file, AGENT_TABLES)
 
 
 def _examine_key_sources(agent: Agent) -> Iterator[Diagnosis]:

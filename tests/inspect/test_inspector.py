@@ -2,7 +2,6 @@
 """From files to findings: no all-clear, no calm without a baseline, and no proof by the requester's word."""
 
 import bz2
-import json
 import lzma
 from pathlib import Path
 
@@ -17,12 +16,11 @@ from tests.inspect.releases import junit, package
 from tests.inspect.samples import codes_of, local, sample
 from tests.inspect.test_provenance import DIGEST, GITHUB, SOURCE
 from tests.inspect.test_reader import zstd
-from tests.inspect.test_reports import JOB
-from tests.stage.documents import START, names
+from tests.signer_agent.service.test_machine import approves
+from tests.stage.documents import ARTIFACT, START, names, subject
 from tests.stage.table import for_each_row
 
 SCRIPTED = package("1.1", postinstall="node setup.js")
-OTHER_JOB = json.dumps(JOB | {"workflow_digest": "sha256:" + "b" * 64}).encode()
 
 
 def before(*artifacts: LocalFile, evidence: tuple[LocalFile, ...] = ()) -> Baseline:
@@ -84,8 +82,6 @@ def test_what_there_is_no_time_for_or_fails_is_an_alarm(tmp_path: Path) -> None:
         ([junit(3)], [junit(3)], "", "tests-old", "tests"),
         ([junit(2)], [junit(3)], "", "tests-fewer", "tests"),
         ([junit(2)], [None], "", "baseline-evidence", "tests"),
-        ([json.dumps(JOB).encode()], [json.dumps(JOB).encode()], "", "", ""),
-        ([OTHER_JOB], [json.dumps(JOB).encode()], "", "new-job", ""),
         (['<testsuite><testcase name="\u00fc"/></testsuite>'.encode("utf-16")], [], "", "", "tests"),
     ],
 )
@@ -102,12 +98,6 @@ def test_evidence_that_fails_is_missing_or_cannot_be_read_is_a_warning(
     found = examine(sample(evidence=attached, baseline=before(evidence=last), checks=names(checks)))
     assert {each.code for each in found.findings if each.is_warning} == names(codes)
     assert found.checks == names(passed)
-
-
-def test_a_job_of_another_repository_or_that_cannot_be_read_is_a_warning(tmp_path: Path) -> None:
-    job, other = local(tmp_path, "other.json", OTHER_JOB), local(tmp_path, "job.json", b"{}")
-    found = codes_of(sample(evidence=(job, other), source="github.com/acme/widget"))
-    assert found == {"new-job", "job-repository", "job-unreadable"}
 
 
 @pytest.mark.slow
@@ -129,17 +119,23 @@ def test_a_report_that_takes_all_memory_passes_no_check(
         (SOURCE, DIGEST, b"{", "provenance", Mark.PROVED, False),
         (SOURCE, "ab" * 32, b"text", "provenance-failed", Mark.ALARM, False),
         ("github.com/acme/widget", DIGEST, b"text", "provenance-failed", Mark.ALARM, False),
-        (SOURCE, DIGEST, OTHER_JOB, "provenance-failed", Mark.ALARM, False),
         (None, DIGEST, b"text", "provenance-unverified", Mark.UNKNOWN, False),
     ],
 )
-def test_provenance_is_proved_only_for_these_bytes_the_policys_source_and_the_jobs_commit(
+def test_provenance_is_proved_only_for_these_bytes_and_the_policys_source(
     tmp_path: Path, source: str | None, digest: str, other: bytes, code: str, mark: Mark, passes: bool
 ) -> None:
     evidence = local(tmp_path, "build.json", GITHUB), local(tmp_path, "other", other)
     found = examine(sample(LocalFile(name="w", sha256=digest[-64:]), evidence=evidence, source=source))
     assert {each.code: each.mark for each in found.findings if "provenance" in each.code} == {code: mark}
     assert ("provenance" in found.checks) == passes
+
+
+@pytest.mark.slow
+@pytest.mark.inspected
+def test_a_machine_approves_matching_files_even_if_the_inspector_warns_about_them(tmp_path: Path) -> None:
+    artifacts = (subject(ARTIFACT, SCRIPTED),)
+    assert approves(tmp_path, lambda office: office.ask("bob", artifacts=artifacts), builds=(SCRIPTED,))
 
 
 @pytest.mark.slow

@@ -29,16 +29,6 @@ TRIVY = {
 }
 
 
-JOB = {
-    "format": "quorumseal-pipeline-job-0",
-    "repository": "github.com/a/b",
-    "commit": "1" * 40,
-    "workflow": "release.yml",
-    "workflow_digest": f"sha256:{OURS}",
-    "environment": "release",
-}
-
-
 def trivy_finding(name: str, severity: str, **more: object) -> dict[str, object]:
     return {"VulnerabilityID": name, "PkgName": "qs", "Severity": severity, **more}
 
@@ -131,7 +121,6 @@ OLD_PROVENANCE = {
             "1 without a severity",
         ),
         ({"spdxVersion": "SPDX-2.3", "packages": [{}, {}]}, PACKAGES, None, "2 packages inside"),
-        (JOB, Topic.JOB, None, "it says: published by release.yml of github.com/a/b (11111111)"),
         (TRIVY, SCAN, True, "none known"),
         (TRIVY | {"Results": [{"Vulnerabilities": [trivy_finding("CVE-1", "HIGH")]}]}, SCAN, False, "1 high"),
         ({"lockfileVersion": 1, "dependencies": {}}, PACKAGES, False, "it names no package"),
@@ -209,13 +198,6 @@ def test_a_file_is_known_by_its_content(
             "no base64",
             {"payloadType": "application/vnd.in-toto+json", "payload": "?"},
             "one statement in base64",
-        ),
-        ("a job without a commit", JOB | {"commit": ""}, "it names no commit"),
-        ("a job of a branch", JOB | {"commit": "main"}, "its commit or workflow_digest is none"),
-        (
-            "a job with a short digest",
-            JOB | {"workflow_digest": "1"},
-            "its commit or workflow_digest is none",
         ),
         ("too many attestations", b"{}\n" * 65, "more than 64 reports"),
         (

@@ -2,7 +2,7 @@
 """Whether verified provenance covers every artifact.  Nothing else about evidence is ever proved."""
 
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
@@ -19,9 +19,9 @@ from quorumseal_addons.inspect.findings import alarm, warning
 
 
 def judge_provenance(
-    sample: Sample, signed: Sequence[bytes], artifacts: Artifacts, commits: Collection[str], *, until: float
+    sample: Sample, signed: Sequence[bytes], artifacts: Artifacts, *, until: float
 ) -> Finding:
-    """``commits`` are those of the jobs that publish it.  A proof quotes the commits that were built."""
+    """A proof quotes the commits that were built."""
     if sample.source is None:
         says = "Provenance was not verified: the policy names no source for this product"
         return Finding(code="provenance-unverified", mark=Mark.UNKNOWN, says=says)
@@ -32,7 +32,7 @@ def judge_provenance(
             errors.append(UnverifiableError("verifying it all takes too much time"))
             break
         try:
-            builds += select_builds(verify_provenance(data, digests, sample.source), sample.version, commits)
+            builds += select_builds(verify_provenance(data, digests, sample.source), sample.version)
         except ProvenanceError as error:
             errors.append(error)
     proved = frozenset[str]().union(*(build.about for build in builds))

@@ -9,14 +9,7 @@ from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
 from quorumseal.seams.inspectors import Baseline, Sample
 from quorumseal_addons.inspect.evidence.checks import Artifacts, CheckOutcome, count_tests, judge_check
-from quorumseal_addons.inspect.evidence.pipeline_job import JOB_FILE, ClaimedJob
-from quorumseal_addons.inspect.evidence.report import (
-    EvidenceFile,
-    Topic,
-    list_jobs,
-    list_reports,
-    list_unread,
-)
+from quorumseal_addons.inspect.evidence.report import EvidenceFile, Topic, list_reports, list_unread
 from quorumseal_addons.inspect.findings import claim, warning
 
 _MIN_TESTS_LEFT: Final = 0.75
@@ -42,7 +35,6 @@ def find_claims(
         yield warning("evidence-unreadable", "Evidence could not be read, and may be bad news", unread)
     yield from _judge_checks(sample, evidence, earlier, artifacts)
     yield from _describe_others(sample, evidence)
-    yield from _describe_jobs(sample, evidence, list_jobs(earlier))
     if sample.baseline is not None:
         yield from _compare_tests(sample, sample.baseline, evidence, earlier)
 
@@ -78,9 +70,7 @@ def _describe_others(sample: Sample, evidence: Sequence[EvidenceFile]) -> Iterat
                 yield warning(
                     "report-failed", f"Another check did not pass, {sample.requester} reports", quotes
                 )
-            elif report.topic not in (*_WORDS, Topic.JOB) and not (
-                report.topic is Topic.PROVENANCE and report.is_signed
-            ):
+            elif report.topic not in _WORDS and not (report.topic is Topic.PROVENANCE and report.is_signed):
                 yield claim("reports", f"{sample.requester} also reports", quotes)
 
 
@@ -109,37 +99,3 @@ def _compare_tests(
         yield warning(
             "tests-fewer", f"Clearly fewer tests ran than for {last.version}: {now:,} instead of {before:,}"
         )
-
-
-def _describe_jobs(
-    sample: Sample, evidence: Sequence[EvidenceFile], before: Sequence[ClaimedJob]
-) -> Iterator[Finding]:
-    source = (sample.source or "").partition("@")[0]
-    # A gate counts this file unread, whatever other files say.
-    if any(each.name == JOB_FILE and not list_jobs([each]) for each in evidence):
-        yield warning(
-            "job-unreadable", f"{JOB_FILE} can't be read here, so nothing shows which job will publish it"
-        )
-    for job in list_jobs(evidence):
-        yield _compare_job(job, before, sample.requester, sample.baseline.version if sample.baseline else "")
-        if source and job.repository.lower() != source.lower():  # to forges, both are one name
-            yield warning(
-                "job-repository",
-                f"The policy names {source}, and this job is of another repository",
-                [job.repository],
-            )
-
-
-def _compare_job(job: ClaimedJob, before: Sequence[ClaimedJob], requester: str, last: str) -> Finding:
-    names = [f"{job.repository} at {job.commit}", f"{job.workflow}, environment {job.environment}"]
-    if not before:
-        unknown = f", and nothing shows what published {last}" if last else ""
-        return warning("new-job", f"This job will publish it, says {requester}{unknown}", names)
-    if _name_workflow(job) in map(_name_workflow, before):
-        return claim("job", f"The workflow that publishes it is that of {last}, says {requester}", names)
-    names.append(f"{last}: {before[0].workflow} at {before[0].commit}")
-    return warning("new-job", f"The workflow that publishes it changed since {last}, says {requester}", names)
-
-
-def _name_workflow(job: ClaimedJob) -> tuple[str, str, str]:
-    return job.repository.lower(), job.workflow, job.workflow_digest

@@ -7,17 +7,10 @@ from typing import Final
 from quorumseal_addons.inspect.evidence.document import JsonPart, UnreadableEvidenceError
 from quorumseal_addons.inspect.evidence.openvex import read_openvex
 from quorumseal_addons.inspect.evidence.package_lists import read_cyclonedx, read_npm_lock, read_spdx
-from quorumseal_addons.inspect.evidence.pipeline_job import FORMAT, read_pipeline_job
 from quorumseal_addons.inspect.evidence.report import EvidenceReport, Topic
 from quorumseal_addons.inspect.evidence.scans import read_grype, read_sarif, read_trivy
 
 OTHER_FORM: Final = EvidenceReport(topic=Topic.OTHER, text="in no form that this program reads")
-
-
-def _read_job(document: JsonPart) -> EvidenceReport:
-    job = read_pipeline_job(document)
-    text = f"it says: published by {job.workflow} of {job.repository} ({job.commit[:8]})"
-    return EvidenceReport(topic=Topic.JOB, text=text, job=job)
 
 
 _FORMS: Final[tuple[tuple[Callable[[JsonPart], bool], Callable[[JsonPart], EvidenceReport]], ...]] = (
@@ -28,7 +21,6 @@ _FORMS: Final[tuple[tuple[Callable[[JsonPart], bool], Callable[[JsonPart], Evide
     (lambda document: "matches" in document and "source" in document, read_grype),
     (lambda document: "SchemaVersion" in document and "ArtifactType" in document, read_trivy),
     (lambda document: "lockfileVersion" in document, read_npm_lock),
-    (lambda document: document.begins("format", FORMAT), _read_job),
 )
 
 

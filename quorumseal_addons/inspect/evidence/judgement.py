@@ -48,7 +48,7 @@ def judge_evidence(sample: Sample, *, until: float) -> Judgement:
     if signed := [data for name in said.get("signed", ()) if (data := files.get(name))]:
         from quorumseal_addons.inspect.evidence.builds import judge_provenance
 
-        findings.append(judge_provenance(sample, signed, artifacts, said.get("commits", ()), until=until))
+        findings.append(judge_provenance(sample, signed, artifacts, until=until))
         if findings[-1].mark is Mark.PROVED and all(each.code != _UNREADABLE.code for each in findings):
             passed.add(PROVENANCE)
     elif PROVENANCE in sample.checks:
@@ -69,7 +69,7 @@ def _read_claims(
 ) -> tuple[list[Finding], dict[str, list[str]]]:
     from quorumseal_addons.inspect.evidence.claims import find_claims
     from quorumseal_addons.inspect.evidence.files import read_evidence
-    from quorumseal_addons.inspect.evidence.report import Topic, list_jobs, list_reports
+    from quorumseal_addons.inspect.evidence.report import Topic, list_reports
 
     def read() -> bytes:
         now, before = ([read_evidence(*each) for each in some.items()] for some in (files, earlier))
@@ -81,7 +81,6 @@ def _read_claims(
                 for report in list_reports([each])
                 if report.topic is Topic.PROVENANCE and report.is_signed
             },
-            commits={job.commit for job in list_jobs(now)},
             scripted={name for report in list_reports(now) for name in report.packages_with_scripts},
         )
 

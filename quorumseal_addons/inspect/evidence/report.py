@@ -7,7 +7,6 @@ from enum import StrEnum, unique
 from typing import Final
 
 from quorumseal.value import Value
-from quorumseal_addons.inspect.evidence.pipeline_job import ClaimedJob
 
 OTHER_DIGEST: Final = "another kind of digest"
 """Stands in ``about`` for files that a report names only by digests unknown here, such as SHA-1."""
@@ -28,8 +27,6 @@ class Topic(StrEnum):
     """What a static analysis found."""
     SUMMARY = "summary"
     """The result of other checks, such as a policy engine's."""
-    JOB = "job"
-    """What a release job will run."""
     OTHER = "other"
     """A form that this program doesn't know."""
 
@@ -67,8 +64,6 @@ class EvidenceReport(Value):
     """Whether the file has a signature; only ``provenance.py`` verifies one."""
     packages_with_scripts: frozenset[str] = frozenset()
     """Packages that run a command when they are installed, as a lock file says."""
-    job: ClaimedJob | None = None
-    """The job that will publish the release, as its requester says."""
     others: tuple["EvidenceReport", ...] = ()
     """What else the same file says: one file can have several attestations."""
 
@@ -89,7 +84,3 @@ def list_reports(evidence: Iterable[EvidenceFile]) -> list[EvidenceReport]:
 
 def list_unread(evidence: Iterable[EvidenceFile]) -> list[str]:
     return [f"{each.name}: {each.problem}" for each in evidence if each.report is None]
-
-
-def list_jobs(evidence: Iterable[EvidenceFile]) -> list[ClaimedJob]:
-    return [report.job for report in list_reports(evidence) if report.job]

@@ -117,8 +117,8 @@ def _read_log(agent: Agent) -> None:
 
 
 def _fetch(agent: Agent) -> None:
-    with patch("signer_agent.releases.published.now", lambda: _OFFICE.now):
-        published, status = fetch_published(agent, _OFFICE.case(_RELEASED), wait_for_add_ons=False)
+    with patch.multiple("signer_agent.releases.published", now=lambda: _OFFICE.now, MAX_ADD_ON_SECONDS=-1):
+        published, status = fetch_published(agent, _OFFICE.case(_RELEASED))
     check_honest(status.heads[-1] == _OFFICE.state.ledger.head, status)
     check_shown(*(each.add_on for each in published.undelivered))
     with TemporaryDirectory() as folder:

@@ -1,22 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a build hands in beside its artifacts.  Nobody has signed it, but for provenance."""
 
-import io
 import json
-import zipfile
 from base64 import b64decode, b64encode
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Final
 from xml.etree import ElementTree
 
 from quorumseal.artifacts.manifests import is_manifest
 from quorumseal.record.findings import write_findings
-from quorumseal_addons.forges.clients.unpacker import unpack
-from quorumseal_addons.forges.held_job import RejectedError
 from quorumseal_addons.inspect.evidence.claims import find_claims
 from quorumseal_addons.inspect.evidence.document import UnreadableEvidenceError
 from quorumseal_addons.inspect.evidence.files import read_file
@@ -24,7 +19,6 @@ from quorumseal_addons.inspect.evidence.provenance import ProvenanceError, verif
 from quorumseal_addons.inspect.evidence.report import EvidenceFile
 from tests.fuzz.target import Target, check_honest, refusing
 from tests.inspect import test_reports as reports
-from tests.inspect.archives import zipped
 from tests.inspect.samples import sample
 
 _ATTESTATION: Final = Path(__file__).parents[2] / "inspect/attestations/github.json"
@@ -57,7 +51,6 @@ def evidence() -> Iterator[bytes]:
     excuse = {"vulnerability": {"name": "CVE-1"}, "status": "not_affected", "products": [{"@id": "a"}]}
     listed = {"type": "library", "name": "qs", "version": "1", "components": [{"type": "library"}]}
     documents = [
-        reports.JOB,
         reports.GRYPE | {"matches": [reports.match("CVE-1", "Critical")], "ignoredMatches": []},
         reports.TRIVY | {"Results": [{"Vulnerabilities": [reports.trivy_finding("CVE-1", "HIGH")]}]},
         {
@@ -101,31 +94,7 @@ def read_provenance(data: bytes) -> None:
     check_honest(_true_builds().issuperset(builds), builds)
 
 
-def unpack_upload(data: bytes) -> None:
-    """The gate unpacks a forge's zip: exactly the plain files that it names, and none outside."""
-    with TemporaryDirectory() as place:
-        archive, folder, names = Path(place, "a.zip"), Path(place, "a/b/c"), None
-        archive.write_bytes(data)
-        with suppress(RejectedError):
-            names = unpack(archive, folder)
-        written = {each for each in Path(place).rglob("*") if not each.is_dir()} - {archive}
-        check_honest(all(each.is_relative_to(folder) and not each.is_symlink() for each in written), written)
-        if names is None:
-            raise RejectedError("It is no upload.")
-        check_honest(written == {folder / name for name in names}, written)
-
-
-def uploads() -> Iterator[bytes]:
-    yield zipped({"dist/widget.tgz": "a" * 50, "evidence/": ""})
-    packed = io.BytesIO()
-    with zipfile.ZipFile(packed, "w") as archive:  # empty files keep their checksums
-        for name in ("a", "b/c/d/e"):
-            archive.writestr(zipfile.ZipInfo(name), "")
-    yield packed.getvalue()
-
-
 TARGETS: Final = {
     "evidence": Target(refusing(read_evidence, UnreadableEvidenceError), evidence),
     "provenance": Target(refusing(read_provenance, ProvenanceError), lambda: [_ATTESTATION.read_bytes()]),
-    "uploads": Target(refusing(unpack_upload, RejectedError), uploads),
 }

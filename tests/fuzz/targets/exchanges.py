@@ -8,7 +8,7 @@ from http.client import HTTPConnection, HTTPResponse
 from typing import Final
 from unittest.mock import patch
 
-from quorumseal.cli.http_client import HttpAddress, HttpClient, _ask, read_http_address
+from quorumseal.cli.http_client import HttpAddress, _ask
 from quorumseal.value import Value
 from tests.fuzz.targets.servers import _NEXT, answering
 
@@ -43,10 +43,3 @@ def ok(said: object, kind: str = "") -> bytes:
     body = said if isinstance(said, str) else json.dumps(said, separators=(",", ":"))
     header = f"Content-Type: {kind}\r\n" if kind else ""
     return f"HTTP/1.1 200\r\n{header}\r\n{body}".encode()
-
-
-def body_of(answer: bytes) -> bytes:
-    """Return it as the client finds it."""
-    with answering(answer):
-        address = read_http_address("https://a.example")
-        return HttpClient(seconds=60).call("GET", address, {}, max_bytes=len(answer)).body

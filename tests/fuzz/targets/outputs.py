@@ -1,12 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a build lists and prints, and what the processes that look into a release tell agent and gate."""
+"""What the child processes that inspect a release report to the agent."""
 
 from collections.abc import Iterator
-from pathlib import Path
-from tempfile import TemporaryDirectory
-from threading import Event
-from typing import IO, Final
-from unittest.mock import MagicMock, Mock, patch
+from typing import Final
+from unittest.mock import Mock, patch
 
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.documents import read_file, write_file
@@ -14,13 +11,10 @@ from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.record.findings import arrange_findings, read_findings, write_findings
 from quorumseal.record.marks import Mark
 from quorumseal.seams import images, inspectors
-from quorumseal_addons.forges.build import IMAGES_FILE, _find_images
-from quorumseal_addons.forges.held_job import BuiltFiles, HeldError, RejectedError
 from quorumseal_addons.images import description
 from quorumseal_addons.images.image import Image, Platform
 from quorumseal_addons.inspect.evidence import judgement
 from quorumseal_addons.inspect.findings import claim, merge_findings, warning, write_answer
-from quorumseal_addons.inspect.rebuilds import build
 from tests.fuzz.target import Target, check_honest, check_shown
 from tests.inspect.samples import sample
 
@@ -42,32 +36,11 @@ def _describe(_: str, question: bytes, **__: object) -> bytes:
         return write_file(images.ImageDescriptions(images=tuple(found)))
 
 
-def _find(listed: bytes, child: object) -> set[str]:
-    with TemporaryDirectory() as folder, patch.object(images, "ask_child", child):
-        (path := Path(folder, IMAGES_FILE)).write_bytes(listed)
-        found = _find_images(BuiltFiles(version="", artifacts={IMAGES_FILE: path}))
-    return {each.digest.sha256.hex() for each in found}
-
-
-def _read_list(listed: bytes) -> bool:
-    named = {each[-64:] for each in listed.decode(errors="replace").split()}
-    check_honest(_find(listed, _describe) == named, named)
-    return True
-
-
 def _read_descriptions(answer: bytes) -> bool:
-    found = _find(_PINNED, lambda *_, **__: answer)
-    check_honest(all(each.encode() in answer for each in found), found)
-    return True
-
-
-def _read_printed(printed: bytes) -> bool:
-    def start(*_: object, stdout: IO[bytes], **__: object) -> MagicMock:
-        stdout.write(printed)
-        return MagicMock(__enter__=lambda _: Mock(poll=lambda: int(bool(printed))))
-
-    with patch.object(build, "Popen", start), patch("os.killpg"):
-        build._run([], "", {}, Event())
+    with patch.object(images, "ask_child", lambda *_, **__: answer):
+        described = images.describe([images.WantedImage(address=_PINNED.decode())])
+    found = {artifact.digest.sha256.hex() for image in described for artifact in image.artifacts}
+    check_honest(all(digest.encode() in answer for digest in found), found)
     return True
 
 
@@ -90,24 +63,22 @@ def _read_claims(answer: bytes) -> bool:
 
 def read_output(data: bytes) -> bool:
     """The first byte chooses whose it is."""
-    readers = _read_list, _read_descriptions, _read_printed, _read_inspection, _read_claims
+    readers = _read_descriptions, _read_inspection, _read_claims
     try:
         return readers[sum(data[:1]) % len(readers)](data[1:])
-    except (ExplainedError, HeldError, RejectedError) as refusal:
+    except ExplainedError as refusal:
         check_shown(str(refusal))
         return False
 
 
 def outputs() -> Iterator[bytes]:
-    yield b"\0%b\r\n%b\n" % (_PINNED, _PINNED.replace(b"registry.acme.example", b"[::1]:5000"))
     wanted = images.WantedImages(images=(images.WantedImage(address=_PINNED.decode()),))
-    yield b"\1" + _describe("", write_file(wanted))
-    yield b"\2"
+    yield b"\0" + _describe("", write_file(wanted))
     inspection = inspectors.Inspection(
         findings=_FINDINGS, checks=frozenset({"tests"}), failed=frozenset({"scan"})
     )
-    yield b"\3" + canonical_json(inspection.to_json())
-    yield b"\4" + write_answer([*_FINDINGS, claim("provenance", "a")], signed="a", commits="b", scripted="c")
+    yield b"\1" + canonical_json(inspection.to_json())
+    yield b"\2" + write_answer([*_FINDINGS, claim("provenance", "a")], signed="a", scripted="c")
 
 
 TARGETS: Final = {"outputs": Target(read_output, outputs)}

@@ -7,10 +7,8 @@ import socket
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import cache
-from pathlib import Path
 from typing import Any, Final
 from unittest.mock import patch
-from urllib.parse import unquote
 
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
@@ -18,10 +16,7 @@ from cryptography.hazmat.primitives.hashes import SHA256
 
 from quorumseal.cli.http_client import HttpAnswer, HttpClient, NoAnswerError, fetch
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.refusal import Refusal, require
-from quorumseal_addons.forges.clients.github import GitHub
-from quorumseal_addons.forges.clients.gitlab import GitLab
-from quorumseal_addons.forges.held_job import Forge, GuardedJob, HeldError
+from quorumseal.refusal import Refusal
 from quorumseal_addons.forges.job_token import fetch_keys, open_token
 from quorumseal_addons.images import description
 from quorumseal_addons.images.reference import read_reference
@@ -194,67 +189,7 @@ def job_tokens() -> list[bytes]:
     return [bytes([each]) + _HEADER + b"\n" + _claims(_ISSUERS[each % 2]) for each in range(4)]
 
 
-def read_forge(data: bytes) -> None:
-    """A line for each answer to the gate's look for held jobs.  The first byte chooses the forge."""
-    lines, api = iter(data[1:].split(b"\n")), "https://forge.example"
-    is_gitlab, tags = sum(data[:1]) % 2, list[tuple[str, bytes]]()
-
-    def call(_: HttpClient, __: str, address: Any, *___: object, **____: object) -> HttpAnswer:
-        status, body = next(lines, b"").partition(b" ")[::2]
-        if status == b"200":
-            tags.append((unquote(address.target.partition("/tags/")[2]), body))
-        return HttpAnswer(
-            status=int(status) if re.fullmatch(rb"\d{3}", status) else 500, headers={}, body=body
-        )
-
-    guarded = GuardedJob(product="widget", repository="forge.example/acme/widget", workflow="a.yml")
-    with patch.object(HttpClient, "call", call), patch.object(GitLab, "_headers", lambda _: {}):
-        forge: Forge = GitLab(Path(), api) if is_gitlab else GitHub(1, rsa_key("first"), api)
-        jobs = forge.find_held_jobs(guarded).jobs
-    require(any(each.tag for each in jobs), "job.none")
-    for job in (each for each in jobs if each.tag):
-        said = (body for tag, body in tags if tag == job.tag)
-        commits = (
-            json.loads(each)["commit"]["id"] if is_gitlab else each.decode(errors="replace") for each in said
-        )
-        check_honest(job.runs.commit in commits, job)
-
-
-def forges_answers() -> Iterator[bytes]:
-    at, about = "2099-01-04T09:00:00Z", {"message": "a"}
-    run = {
-        "id": 1,
-        "run_attempt": 1,
-        "status": "waiting",
-        "event": "push",
-        "head_sha": "c",
-        "head_branch": "v1",
-    }
-    run |= {"head_commit": about, "actor": {"login": "rita"}, "run_started_at": at}
-    job = {"id": 1, "created_at": at, "status": "manual", "ref": "v1", "pipeline": {"id": 2, "sha": "c"}}
-    job |= {"commit": about, "user": {"username": "rita"}}
-    environment = {"environment": {"name": "release"}}
-    github = [
-        {"id": 1},
-        {"token": "a"},
-        {"workflow_runs": [run]},
-        {"workflow_runs": []},
-        [environment],
-        "c",
-        "a",
-    ]
-    gitlab = [
-        *([environment | {"deployable": job}], [{"id": 2}], [{"status": "failed", "artifacts": []}]),
-        *({"sha": "c", "tag": True, "source": "push", "ref": "v1"}, {"commit": {"id": "c"}}),
-        *({"ci_config_path": "a.yml"}, "a"),
-    ]
-    for forge, said in (b"0", github), (b"1", gitlab):
-        bodies = (each if isinstance(each, str) else json.dumps(each, separators=(",", ":")) for each in said)
-        yield forge + "\n".join(f"200 {body}" for body in bodies).encode()
-
-
 TARGETS: Final = {
-    "forges": Target(refusing(read_forge, HeldError, Refusal), forges_answers),
     "http": Target(refusing(read_answers, NoAnswerError, Refusal), answers),
     "images": Target(refusing(read_image), images),
     "timestamps": Target(refusing(read_timestamp), lambda: [(SEEDS / "timestamp.tsr").read_bytes()]),

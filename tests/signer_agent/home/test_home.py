@@ -41,19 +41,12 @@ def test_settings_are_read_back_also_from_a_home_that_was_moved(tmp_path: Path) 
     assert moved.read_settings() == replace(settings, agent_key=moved.folder / "agent.key")
 
 
-def test_the_tables_of_add_ons_outlast_a_change(tmp_path: Path) -> None:
-    home = Home(tmp_path)
-    home.settings_file.write_text(f"{SHORTEST}[gate]\nport = 1\n")
-    home.write_settings(replace(home.read_settings(), coordinator="other:1"))
-    assert home.read_settings().coordinator == "other:1"
-    assert home.settings_file.read_text().endswith("\n[gate]\nport = 1\n")
-
-
 @pytest.mark.parametrize(
     ("files", "code"),
     [
         ({}, "usage.home"),
         ({"agent.toml": SHORTEST, "state/journal.sqlite": ""}, "home.format"),
+        ({"agent.toml": SHORTEST + "[rebuild]\ncommand = ['make']"}, "usage.settings"),
         ({"agent.toml": SHORTEST + "colour = 1"}, "usage.settings"),
         ({"agent.toml": SHORTEST + "key = " + "9" * 5000}, "usage.settings"),
         ({"agent.toml": SHORTEST + "key = 0x" + "f" * 5000}, "usage.settings"),

@@ -24,11 +24,6 @@ def fork(laptops: Laptops) -> None:
     laptops.link.office = other
 
 
-def misspell_a_table(laptops: Laptops) -> None:
-    with laptops.home("dan").settings_file.open("a") as file:
-        file.write("[rebiuld]\n")
-
-
 FAULTS: dict[str, Callable[[Laptops], object]] = {
     "": lambda _: None,
     "others on this machine can reach": lambda laptops: (laptops.home("dan").folder / "signing.key").chmod(
@@ -39,7 +34,6 @@ FAULTS: dict[str, Callable[[Laptops], object]] = {
     "The policy expires": lambda laptops: laptops.office.change(expires=laptops.office.now + DAY),
     "rejection of widget 1.0 is not in the log": swallow_a_veto,
     "two histories": fork,
-    "Nothing reads the table [rebiuld]": misspell_a_table,
 }
 
 
