@@ -46,6 +46,14 @@ class Baseline(JsonObject):
     evidence: tuple[LocalFile, ...] = ()
 
 
+class JobSource(JsonObject):
+    """The source code for which a CI job ran, according to the job's verified token."""
+
+    repository: str
+    """The repository with its host, such as ``github.com/acme/widget``."""
+    commit: str
+
+
 class Sample(JsonObject):
     """What an inspector reads from its standard input."""
 
@@ -59,6 +67,8 @@ class Sample(JsonObject):
     """Those that the rule asks of any role, waived or not."""
     source: str | None = None
     """The product's repository, as the policy names it."""
+    job: JobSource | None = None
+    """Set if a CI job made the request.  Provenance must then name the same repository and commit."""
     baseline: Baseline | None = None
     """Without one, everything counts as new."""
     memory: str | None = None

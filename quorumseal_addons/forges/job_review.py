@@ -16,7 +16,10 @@ from quorumseal_addons.forges.job_token import Ask, check_token, fetch_keys, fin
 
 
 def check_job(request: Request, evidence: Mapping[str, bytes], terms: Terms, *, at: datetime) -> Finding:
-    """Return what the token proves.  ``at`` is when the log took the request."""
+    """Return what the token proves.  ``at`` is when the log took the request.
+
+    The finding's only quote is ``commit HASH``.  The agent compares that commit with the provenance.
+    """
     job, notes = find_job(terms, request.product), request_notes(request)
     says_more = request.action is not Action.RELEASE or notes.reason or notes.supersedes
     if request.signer != job.machine or says_more:

@@ -19,6 +19,8 @@ def show_change(
     if not review.request.action.releases:
         reason = f"A request to {review.request.action} has no change to read"
         raise ExplainedError("usage.arguments", reason, "Review it without that option.")
+    if review.job_refusal:  # Drawing a diff would download and parse the previous release.
+        raise review.job_refusal
     stream = sys.stderr if desk.as_json else sys.stdout
     look, form = look_of(stream, os.environ), DiffForm.asked(as_page=as_page, as_json=as_json)
     with private_folder() as folder:

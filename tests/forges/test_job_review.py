@@ -10,19 +10,25 @@ from typing import Any
 import pytest
 
 from quorumseal.cli.table import INSPECTORS
+from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.notes import TOKEN_FILE, Evidence, RequestNotes
+from quorumseal.rules.terms import Source
 from quorumseal.terminal.screen import Screen
 from quorumseal.value import replace
 from quorumseal_addons.forges.job_token import Ask
 from signer_agent.service.machine import MatchingMachine
 from signer_agent.signing.statements import attach
+from tests.inspect.test_provenance import DIGEST as ATTESTED_DIGEST
+from tests.inspect.test_provenance import GITHUB as ATTESTATION
+from tests.inspect.test_provenance import SOURCE as ATTESTED_SOURCE
 from tests.stage.agents import open_laptops
 from tests.stage.documents import ARTIFACT, DAY, GOOD, HOUR, need, rule, signer, subject
 from tests.stage.issuer import COMMIT, Issuer, issuing, rsa_key
 from tests.stage.office import ASKERS, POLICY, QUORUM, TERMS
 from tests.stage.people import People
+from tests.stage.web import page, serving
 
 REPORT = b"<testsuite tests='1'><testcase name='a'/></testsuite>"
 ASK = Ask(
@@ -31,6 +37,7 @@ ASK = Ask(
     artifacts=(subject(ARTIFACT, GOOD),),
     evidence={"a.xml": digest_of(REPORT)},
 )
+ATTESTED_COMMIT = "95baf27389e83e6a5c48f42e190d48d7abcea19e"
 DESPITE_ALL = "--yes --why Hurry. --despite job-unproved,evidence-missing"
 
 
@@ -153,6 +160,75 @@ def test_an_old_token_is_not_replayed_in_a_request_that_is_dated_back(acme: Acme
     acme.people.office.now += HOUR
     acme.ask({TOKEN_FILE: token}, signed_at=then)
     acme.check_nobody_approves("not valid at the time")
+
+
+@pytest.mark.parametrize("has_ended", [False, True])
+@pytest.mark.parametrize("is_token_valid", [False, True])
+def test_files_are_downloaded_only_after_the_token_is_verified(
+    acme: Acme, is_token_valid: bool, has_ended: bool
+) -> None:
+    downloads = list[str]()
+
+    def serve_artifact(head: str) -> list[bytes]:
+        downloads.append(head)
+        return page(GOOD)
+
+    (acme.people.folder / ARTIFACT).unlink()
+    with serving(serve_artifact) as server:
+        address, home = f"http://{server}/", acme.people.laptops.home("alice")
+        home.write_settings(replace(home.read_settings(), fetch=(address,)))
+        token = acme.token(replace(ASK, download=address) if is_token_valid else ASK)
+        request = acme.ask({TOKEN_FILE: token}, notes={"download": address})
+        if has_ended:
+            acme.people.office.reject(acme.people.office.reject(request, "carol"), "dan")
+        shown = acme.people.run("alice", "review widget@1.0").text
+    assert bool(downloads) == is_token_valid
+    assert ("were not downloaded or examined" in shown) != is_token_valid
+
+
+def test_no_registry_or_inspector_is_asked_about_a_request_with_a_bad_token(
+    acme: Acme, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail(*_: object, **__: object) -> None:
+        pytest.fail("The request was examined although its token is invalid.")
+
+    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", INSPECTORS)
+    for function in ("images.look_at_images", "inspection.gather_sample", "diff.gather_sample"):
+        monkeypatch.setattr(f"signer_agent.review.{function}", fail)
+    image = replace(subject("image", b"manifest"), uri="oci://registry.acme.example/widget")
+    acme.ask(artifacts=(*ASK.artifacts, image))
+    acme.check_nobody_approves("made for other files")
+    assert acme.people.refused("alice", "review widget@1.0 --diff", ends=3).code == "job.token"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("repository", "commit", "mark"),
+    [
+        (ATTESTED_SOURCE.partition("@")[0], ATTESTED_COMMIT, "proved"),
+        (ATTESTED_SOURCE.partition("@")[0], COMMIT, "alarm"),
+        ("github.com/acme/widget", ATTESTED_COMMIT, "alarm"),
+    ],
+    ids=["same source", "another commit", "another repository"],
+)
+def test_provenance_must_name_the_repository_and_commit_of_the_token(
+    acme: Acme, monkeypatch: pytest.MonkeyPatch, repository: str, commit: str, mark: str
+) -> None:
+    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", INSPECTORS)
+    job = replace(acme.issuer.job("widget", "ci"), repository=repository)
+    sources = (Source(product="widget", repository=ATTESTED_SOURCE),)
+    acme.people.office.change(
+        notes=replace(acme.people.office.state.terms, jobs=(job,), sources=sources).to_json()
+    )
+    artifact = Subject(name="attested", digest=Sha256(sha256=bytes.fromhex(ATTESTED_DIGEST[-64:])))
+    ask = replace(ASK, artifacts=(artifact,), evidence={"build.json": digest_of(ATTESTATION)})
+    workflow = f"{repository.partition('/')[2]}/{job.workflow}@refs/tags/v1.0"
+    token = acme.token(ask, sha=commit, workflow_ref=workflow)
+    acme.ask({"a.xml": None, "build.json": ATTESTATION, TOKEN_FILE: token}, artifacts=(artifact,))
+
+    findings = acme.people.run("alice", "review widget@1.0 --json").json["findings"]
+    assert [finding["mark"] for finding in findings if finding["code"] == "job"] == ["proved"]
+    assert [finding["mark"] for finding in findings if "provenance" in finding["code"]] == [mark]
 
 
 def test_a_withheld_token_can_only_be_rejected(acme: Acme) -> None:

@@ -32,7 +32,9 @@ def judge_provenance(
             errors.append(UnverifiableError("verifying it all takes too much time"))
             break
         try:
-            builds += select_builds(verify_provenance(data, digests, sample.source), sample.version)
+            builds += select_builds(
+                verify_provenance(data, digests, sample.source), sample.version, sample.job
+            )
         except ProvenanceError as error:
             errors.append(error)
     proved = frozenset[str]().union(*(build.about for build in builds))

@@ -14,6 +14,7 @@ from importlib.resources import as_file, files
 from typing import TYPE_CHECKING, Final
 
 from quorumseal.refusal import quoted
+from quorumseal.seams.inspectors import JobSource
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import Value
 from quorumseal_addons.inspect.evidence.attestations import describe_ref, list_attestations, read_attestation
@@ -89,9 +90,9 @@ def verify_provenance(data: bytes, digests: Collection[str], source: str) -> tup
 
 
 def select_builds(
-    builds: Sequence[VerifiedProvenance], version: str, commits: Collection[str] = ()
+    builds: Sequence[VerifiedProvenance], version: str, job: JobSource | None = None
 ) -> tuple[VerifiedProvenance, ...]:
-    """Return the builds of this version, and of the ``commits`` of the jobs that publish it: at least one.
+    """Return the builds of this version that agree with the token of the requesting ``job``: at least one.
 
     An old release keeps its true provenance, with every hole found since.  A branch names no version.
     """
@@ -101,13 +102,15 @@ def select_builds(
         raise ProvenanceError(
             f"it was built from {describe_ref(builds[0].ref)}, and this is version {as_word(version)}"
         )
-    same = tuple(each for each in named if {each.commit}.issuperset(commits))
-    if not same:
-        other = min(set(commits) - {named[0].commit})
-        raise ProvenanceError(
-            f"it was built from commit {named[0].commit[:8]}, and the job that publishes it runs {other[:8]}"
-        )
-    return same
+    if job is None:
+        return tuple(named)
+    origin = job.repository.lower(), job.commit
+    if same := tuple(build for build in named if (build.repository.lower(), build.commit) == origin):
+        return same
+    raise ProvenanceError(
+        f"it was built from {as_word(named[0].repository)} at {named[0].commit[:12]}, "
+        f"but the job's token names {as_word(job.repository)} at {job.commit[:12]}"
+    )
 
 
 def _unreadable(why: str) -> UnverifiableError:
