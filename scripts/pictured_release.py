@@ -40,7 +40,7 @@ def found(team: Team, pages: str, phone: Phone) -> None:
     key = "SHA256:" + phone.page.locator(".code").inner_text().replace(" ", "")
     team.run("alice", f"policy edit --add carol=release --key {key} --yes")
     for name in ("bob", "dan"):
-        team.run(name, "policy sign --yes", ends=None)  # the last may not be needed
+        team.sign_proposal(name)
 
 
 def start(team: Team, version: str, why: str, *failed: str, **scripts: str) -> str:

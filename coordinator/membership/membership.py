@@ -10,7 +10,7 @@ from coordinator.log.head import Head, load_head
 from coordinator.membership.enrolments import enrol, take_sponsored, tend_vouchers
 from coordinator.membership.papers import Papers, find_version, load_papers
 from coordinator.membership.proposals import (
-    adopt_first_due,
+    adopt_first_valid,
     complete_proposals,
     take_proposal,
     tend_proposals,
@@ -52,12 +52,10 @@ class Membership:
         self._known: _Known | None = None
         self._refreshing = threading.Lock()
         self._tended: object = None
-        self._has_complete_proposal = False
         self._worker = Worker("membership", self._follow)
 
     def start(self) -> None:
         self.refresh()
-        self._writer.after_each_batch(self._adopt_after_waiting)
         self._worker.start()
 
     def close(self) -> None:
@@ -89,17 +87,11 @@ class Membership:
         take_proposal(batch.transaction, _roll_of(batch), sent, keys, account=caller.account, at=at)
 
     def adopt(self, batch: Batch) -> None:
-        """Adopt a proposal that is complete and due, if there is one."""
+        """Adopt a fully signed proposal, if there is one."""
         before, complete = batch.step.state, complete_proposals(_roll_of(batch))
-        self._has_complete_proposal = bool(complete)
-        adopt_first_due(batch.step, complete, self._writer.keys)
+        adopt_first_valid(batch.step, complete, self._writer.keys)
         if batch.step.state is not before:
             tend(batch)
-
-    def _adopt_after_waiting(self, batch: Batch) -> None:
-        state = batch.step.state
-        if self._has_complete_proposal and (state is None or not state.open):
-            self.adopt(batch)
 
     def _follow(self) -> float:
         """Tend the papers when they, the policy or the blocks have changed, and once a minute."""

@@ -36,7 +36,7 @@ def main() -> None:
         holders = ",".join(roles)
         team.run("alice", f"release-key create --product widget --holders {holders} --needed {needed} --yes")
         for name in [*roles][1:]:
-            team.run(name, "policy sign --yes")
+            team.sign_proposal(name)
 
         def restart() -> None:
             running[OPERATOR].kill()

@@ -152,7 +152,7 @@ def _found(stack: ExitStack, folder: Path, host: str) -> Team:
     present = team.run("alice", "policy show --toml").out
     (team.machine("alice") / "policy.toml").write_text("\n".join([present, *policy[-3:]]))
     team.run("alice", "policy edit policy.toml --yes")
-    team.run("bob", "policy sign --yes")
+    team.sign_proposal("bob")
     return team
 
 

@@ -7,13 +7,9 @@ from random import Random
 
 import pytest
 
-from quorumseal.kernel.entries import Entry, EntryType
-from quorumseal.kernel.ledger import Adoption
 from quorumseal.kernel.statements import Request
 from quorumseal.refusal import Refusal
 from quorumseal.rules.notes import Extension, RequestNotes
-from quorumseal.rules.proposals import signed_policy_of
-from quorumseal.rules.state import advance
 from tests.audit.desk import AuditedOffice, ask, check
 from tests.stage.documents import DAY, HOUR, MINUTE, approval, rejection, sign, subject
 from tests.stage.office import ROLES
@@ -113,15 +109,6 @@ def note_extension(signer: str, by: str) -> Callable[[AuditedOffice], object]:
     return write
 
 
-def hurry_policy(office: AuditedOffice) -> None:
-    office.ask()
-    proposal = office.propose()
-    body = Adoption(signed=signed_policy_of(proposal, office.state), inherited=()).to_json()
-    entry = Entry(type=EntryType.POLICY, at=office.now, policy=proposal.policy.digest, body=body)
-    office.state = advance(office.state, entry, office.store, at=office.now)
-    office.force("status", {"head": office.state.ledger.head})
-
-
 def skip_daily_status(office: AuditedOffice) -> None:
     office.now += 2 * DAY
     office.ask()
@@ -158,7 +145,6 @@ ATTACKS = [
     (note_extension("rita", by="bob"), "forged", "in rita's name"),
     (note_extension("bob", by="bob"), "note", "only the requester may extend"),
     (lambda o: o.force("note", {"cosigned": "\x1b[2J"}), "note", "does not count"),
-    (hurry_policy, "policy-early", "did not let a new policy wait"),
     (lambda o: o.force("commit", None, force_approvals(o, o.ask())), "status", "withheld a status entry"),
     (skip_daily_status, "status", "withheld a status entry"),
 ]

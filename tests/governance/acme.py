@@ -109,4 +109,4 @@ class GovernedOffice(Office):
         return proposal
 
     def grant(self, *enrolments: Enrolment, **wishes: Any) -> None:
-        self.adopt(self.signed(self.wish(*enrolments, at_once=True, **wishes)))
+        self.adopt(self.signed(self.wish(*enrolments, **wishes)))

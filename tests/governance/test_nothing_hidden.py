@@ -120,6 +120,6 @@ def test_a_change_has_no_field_that_is_neither_said_nor_refused() -> None:
             with suppress(Refusal):
                 check_change(proposal, office.memory, at=office.now)
                 taken.add(path)
-    assert taken == {"policy.notes.at_once"}, "the review says what becomes of open requests"
+    assert taken == set()
     # Auditors read differences without the checks.  These are the past, which every witness checks.
     assert unsaid - taken == {"policy.history", "policy.root", "policy.seen", "root.previous"}

@@ -77,7 +77,7 @@ def test_it_says_what_becomes_of_open_requests_and_of_the_log() -> None:
     office = GovernedOffice()
     office.ask()
     assert review(office, office.wish(renew=True)).facts == (
-        "It waits until the open requests have ended: widget@1.0",
+        "The new policy interrupts these open requests: widget@1.0",
     )
     said = review(
         office,
@@ -85,7 +85,7 @@ def test_it_says_what_becomes_of_open_requests_and_of_the_log() -> None:
     )
     assert said.facts == (
         "The old log ends. The new one takes over what this machine knows: 0 releases and revocations",
-        "It ends the open requests, which must be made again: widget@1.0",
+        "The new policy interrupts these open requests: widget@1.0",
     )
     assert said.unknowns == ("Whether your operator asks for this change of the log: call them",)
 

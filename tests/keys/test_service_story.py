@@ -24,14 +24,14 @@ def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(team: Team, 
         assert "is sealed" in team.run("ci", join, ends=3).text
     fingerprint = re.findall(r"SHA256:\S{43}", team.run("ci", join, ends=None).text)[0]
     team.run("alice", f"policy edit --add ci=engineering --machine --key {fingerprint} --yes")
-    team.run("bob", "policy sign --yes")
+    team.sign_proposal("bob")
 
     (team.machine("ci") / "ci-2.pem").write_text(vault.rotate("story-ci"))
     assert team.run("ci", "key rotate --key hv:story-ci/2#ci-1.pem --yes", ends=3).code == "key.taken"
     assert team.run("ci", "key rotate --key hv:story-ci/1#ci-2.pem --yes", ends=3).code == "key.replaced"
     team.run("ci", "key rotate --key hv:story-ci/2#ci-2.pem --yes")
     team.run("alice", "policy sign --yes")
-    team.run("bob", "policy sign --yes")
+    team.sign_proposal("bob")
     vault.call("POST", "transit/keys/story-ci/config", min_encryption_version=2)
     team.release("1.0", by="bob", approvers="ci carol")
     assert team.state("1.0") == "published"
@@ -56,7 +56,7 @@ def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: Team, vault: V
     present = team.run("alice", "policy show --toml").out
     (team.machine("alice") / "policy.toml").write_text(f"{present}\n{setup['policy']}")
     team.run("alice", "policy edit policy.toml --yes")
-    team.run("bob", "policy sign --yes")
+    team.sign_proposal("bob")
 
     published = team.machine(OPERATOR) / "web" / "widget@1.0.signatures"
     with vault.sealed():

@@ -24,7 +24,7 @@ def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_
     present = team.run("alice", "policy show --toml").out
     (team.machine("alice") / "policy.toml").write_text("\n".join([present, *policy[-3:]]))
     team.run("alice", "policy edit policy.toml --yes")
-    assert "signs widget for other tools" in team.run("bob", "policy sign --yes").text
+    assert "signs widget for other tools" in team.sign_proposal("bob").text
 
     team.release("1.0")
     downloads, published = team.machine("consumer"), team.machine(OPERATOR) / "web" / "widget@1.0.signatures"

@@ -18,7 +18,6 @@ from tests.stage.documents import approval, rejection, sign
 from tests.stage.keys import key
 from tests.stage.office import POLICY, ROLES, TERMS, Office
 
-AT_ONCE = replace(TERMS, at_once=True).to_json()
 _Arguments = ParamSpec("_Arguments")
 
 

@@ -14,7 +14,7 @@ from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.state import read_snapshot, revocations_of, write_snapshot
 from quorumseal.rules.step import next_change
 from tests.kernel.answers import OK
-from tests.rules.attempts import AT_ONCE, approves, asks, attempt, declares, rejects, verdict
+from tests.rules.attempts import approves, asks, attempt, declares, rejects, verdict
 from tests.stage.documents import DAY, HOUR, MINUTE, subject
 from tests.stage.office import Office
 from tests.stage.table import for_each_row
@@ -32,7 +32,7 @@ def act(office: Office, chance: Random) -> None:
         (3, lambda: attempt(office, office.look, chance.choice(["alice", "bob", "carol"]))),
         (2, lambda: office.wait(chance.choice([10 * MINUTE, HOUR, DAY]))),
         (0.2, lambda: attempt(office, office.block, chance.choice(["carol", "dan"]), by)),
-        (0.2, lambda: attempt(office, office.change, notes=AT_ONCE)),
+        (0.2, lambda: attempt(office, office.change)),
     ]
     if office.state.open:
         asked = chance.choice(list(office.state.open.values())).request

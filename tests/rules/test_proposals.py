@@ -22,8 +22,8 @@ from quorumseal.rules.step import Step
 from quorumseal.rules.terms import AgentKey
 from quorumseal.value import replace
 from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer, reread
-from tests.rules.attempts import AT_ONCE, attempt
-from tests.stage.documents import DAY, START, need, revoked_keys, sign, signer
+from tests.rules.attempts import attempt
+from tests.stage.documents import START, need, revoked_keys, sign, signer
 from tests.stage.keys import key, secret
 from tests.stage.office import POLICY, ROOT, TERMS, Office, founding, witnessed_log
 from tests.stage.table import for_each_row
@@ -208,29 +208,17 @@ def test_a_new_log_inherits_each_revocation_and_all_since_the_last_policy(kept: 
     )
 
 
-@for_each_row(
-    "changes, waits",
-    [
-        ({}, True),
-        (agent("erin"), True),
-        ({"notes": AT_ONCE}, False),
-        ({"signers": POLICY.signers[:-1]}, False),
-        ({"notes": replace(TERMS, agents=TERMS.agents[:-1]).to_json()}, False),
-        ({"log": NEW_LOG}, False),
-    ],
-)
-def test_a_policy_waits_for_open_requests_unless_it_is_urgent(
-    changes: dict[str, Any], *, waits: bool
-) -> None:
+@pytest.mark.parametrize("changes", [{}, {"signers": POLICY.signers[:-1]}, {"log": NEW_LOG}])
+def test_a_signed_policy_is_adopted_at_once_and_ends_open_requests(changes: dict[str, Any]) -> None:
     office = Office()
     asked = office.ask()
-    assert attempt(office, office.change, **changes) == ("proposal.waiting" if waits else OK)
-    assert office.case(asked).ending is (None if waits else Ending.VOID)
+    assert attempt(office, office.change, **changes) == OK
+    assert office.case(asked).ending is Ending.VOID
 
 
-def test_a_policy_waits_for_a_witness_while_one_could_still_help() -> None:
+def test_a_signed_policy_does_not_wait_for_a_witness_who_can_still_cosign_afterward() -> None:
     office = Office()
-    office.release(witness="")
-    assert attempt(office, office.change) == "proposal.waiting"
-    office.now += 7 * DAY
+    asked = office.release(witness="")
     assert attempt(office, office.change) == OK
+    office.look("alice")
+    assert office.bundle(asked)

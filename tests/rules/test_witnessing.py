@@ -13,7 +13,7 @@ from quorumseal.rules import publication
 from quorumseal.rules.publication import bundle_name, changes_publication, make_status, witnessed_since
 from quorumseal.value import replace
 from tests.kernel.answers import OK, SKEW, answer
-from tests.rules.attempts import AT_ONCE, attempt, verdict
+from tests.rules.attempts import attempt, verdict
 from tests.stage.documents import DAY, HOUR, MINUTE, START
 from tests.stage.keys import key, secret
 from tests.stage.office import FOUNDERS, Office, witnessed_log
@@ -121,7 +121,7 @@ def test_after_a_new_policy_only_what_the_old_one_lists_witnesses_its_commits(
 ) -> None:
     office = Office()
     asked = office.release(witness="")
-    office.change(log=witnessed_log(**log), notes=AT_ONCE)
+    office.change(log=witnessed_log(**log))
     office.log_key = log.get("by", "log")
     office.look(witness)
     assert office.case(asked).is_witnessed == is_published
@@ -192,7 +192,7 @@ def test_a_publisher_finds_each_new_bundle_also_out_of_order() -> None:
     office.release("1")
     office.release("2")
     office.release("3", witness="")
-    office.change(log=witnessed_log("alice dan"), notes=AT_ONCE)
+    office.change(log=witnessed_log("alice dan"))
     office.release("4", witness="dan")
     bookmark = office.state.size
     office.release("5")
@@ -219,4 +219,4 @@ def test_only_witnesses_revocations_and_policies_change_what_is_published() -> N
     revoking = office.ask(action="revoke")
     assert is_news(lambda: office.approve(revoking))
     assert is_news(lambda: office.release(action="release", version="2.0", witness=""))  # of unknown kind
-    assert is_news(lambda: office.change(notes=AT_ONCE))
+    assert is_news(lambda: office.change())

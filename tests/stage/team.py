@@ -153,6 +153,12 @@ class Team:
         for name in approvers.split():
             self.run(name, f"approve widget@{version} --yes")
 
+    def sign_proposal(self, machine: str, options: str = "") -> Answer:
+        """Sign the open proposal, if there is one, by its name, which ``--yes`` requires."""
+        proposals = self.run(machine, "policy show --json").json["proposals"]
+        names = " ".join(proposal["proposal"] for proposal in proposals)
+        return self.run(machine, f"policy sign {names} {options} --yes")
+
     def record(self, version: str, machine: str = "alice") -> Any:
         return self.run(machine, f"show widget@{version} --json", ends=None).json["record"]
 

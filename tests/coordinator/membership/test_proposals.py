@@ -114,15 +114,11 @@ def test_a_proposal_goes_when_it_is_old_or_its_only_signer_is_blocked(served: Se
     assert kept(link) == []
 
 
-def test_a_complete_proposal_is_adopted_once_what_it_waited_for_has_ended(served: Served) -> None:
-    link, asked, proposal = served.link("dan"), served.ask(), served.propose()
-    served.api._membership.close()  # its thread may be late, and the next command must see the new policy
+def test_a_fully_signed_proposal_is_adopted_at_once_although_a_request_is_open(served: Served) -> None:
+    link, _, proposal = served.link("dan"), served.ask(), served.propose()
+    served.api._membership.close()  # The call itself must adopt the policy, without the background thread.
     link.put_proposal(proposal)
-    served.approve(asked)
-    assert kept(link) == [proposal.policy.digest]
-    served.witness()
-    assert served.state.policy.digest == proposal.policy.digest
-    assert kept(link) == []
+    assert (served.state.policy.digest, kept(link)) == (proposal.policy.digest, [])
 
 
 def test_the_coordinators_draft_needs_no_signature_and_replaces_its_last(served: Served) -> None:

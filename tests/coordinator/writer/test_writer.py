@@ -138,15 +138,6 @@ def test_a_veto_window_that_begins_later_and_ends_sooner_than_all_else_is_kept(d
     desk.check_stored()
 
 
-def test_waiting_work_comes_last_in_the_batch_that_makes_way_for_it(desk: Desk) -> None:
-    asked, proposal = desk.ask(), desk.propose(expires=desk.now + 100 * DAY)
-    desk.writer.after_each_batch(lambda batch: batch.step.adopt(proposal))
-    desk.approve(asked, "alice")
-    assert desk.head.state.policy.digest != proposal.policy.digest
-    desk.reject(asked, "carol")
-    assert desk.head.state.policy.digest == proposal.policy.digest
-
-
 @pytest.mark.parametrize("off", [HOUR, -HOUR, 1000 * DAY, -1000 * DAY])
 def test_a_clock_that_was_set_ends_nothing_and_calls_nothing_late(desk: Desk, off: timedelta) -> None:
     asked = desk.ask()

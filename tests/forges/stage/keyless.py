@@ -17,12 +17,12 @@ def found_with_job(team: Team, issuer: Issuer) -> str:
     how = "--new-key --no-passphrase --no-at-login --home quorumseal-coordinator/pipelines --yes"
     joined = team.run(OPERATOR, f"join {line} {how} --json")
     team.run("alice", f"policy edit --add pipelines=jobs --machine --key {joined.json['key']} --yes")
-    team.run("bob", "policy sign --yes")
+    team.sign_proposal("bob")
     policy = team.run("alice", "policy show --toml").out
     policy = policy.replace('requesters = ["everyone"]', 'requesters = ["everyone", "jobs"]', 1)
     (team.machine("alice") / "policy.toml").write_text(policy + issuer.policy_lines("alice"))
     team.run("alice", "policy edit policy.toml --yes")
-    team.run("bob", "policy sign --yes")
+    team.sign_proposal("bob")
     with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
         settings.write('\n[forges]\njob_key = "pipelines/signing.key"\n')
     team.stop()

@@ -30,7 +30,7 @@ def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(team: Team, chrom
         assert (phone.open(link), "used already" in phone.words) == ("Nothing to sign here", True)
         added = team.run("alice", f"policy edit --add pia=security --key {key} --yes")
         assert f"{key} (passkey at {PAGE})" in added.text
-        team.run("bob", "policy sign --yes")
+        team.sign_proposal("bob")
 
         started = team.run("alice", f"start widget@1.0 {team.build('1.0')} --yes --json").json
         before = phone.signatures

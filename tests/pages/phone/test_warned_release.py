@@ -52,7 +52,7 @@ def found(team: Team, pages: str, phone: Phone, port: int) -> None:
     phone.tap("Make my passkey", "Now call")
     key = "SHA256:" + phone.page.locator(".code").inner_text().replace(" ", "")
     team.run("alice", f"policy edit --add pia=security --key {key} --yes")
-    team.run("bob", "policy sign --yes")
+    team.sign_proposal("bob")
 
 
 def mail_to(name: str, receiver: MailReceiver, subject: str) -> str:

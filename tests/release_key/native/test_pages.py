@@ -47,7 +47,7 @@ class Reader:
         for command in commands:
             line = command.partition("     #")[0]
             if line == "quorumseal policy sign":
-                self.team.run("bob", "policy sign --yes")
+                self.team.sign_proposal("bob")
             elif re.fullmatch(r"\w+='.*'", line):
                 self._variables += f"{line}\n"
             elif line.startswith("quorumseal start"):

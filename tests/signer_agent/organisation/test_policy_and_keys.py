@@ -17,7 +17,7 @@ def test_a_file_is_checked_before_anybody_has_joined(team: Team) -> None:
     assert team.run(OPERATOR, "policy check policy.toml", ends=3).code == "policy.mistake"
 
 
-def test_a_policy_is_edited_checked_and_signed_once_no_request_is_open(team: Team) -> None:
+def test_a_policy_is_edited_checked_and_active_at_once(team: Team) -> None:
     team.found()
     file, text = team.machine("alice") / "policy.toml", team.run("alice", "policy show --toml").out
     file.write_text(text)
@@ -36,8 +36,8 @@ def test_a_policy_is_edited_checked_and_signed_once_no_request_is_open(team: Tea
     assert team.run("carol", "policy sign --yes", ends=3).code == "proposal.several"
     assert len(longer) * 5 >= 256, "or two proposals could be made with one name"
     assert team.run("carol", f"policy sign {longer[:-1]} --yes", ends=3).code == "proposal.unknown"
-    assert "once the open requests have ended" in team.run("carol", f"policy sign {longer} --yes").text
-    team.run("alice", "cancel widget@1.0 --yes")
+    signed = team.run("carol", f"policy sign {longer} --yes").text
+    assert "interrupts these open requests: widget@1.0" in signed
     shown = team.run("alice", "policy show --json").json
     assert ('deadline = "5bd"' in shown["toml"], shown["proposals"]) == (True, [])
 
@@ -74,7 +74,7 @@ def test_an_owner_blocks_alone_and_the_name_is_known_after_the_keys_are_gone(tea
     assert team.run("alice", "key block carl --yes", ends=3).code == "key.unknown"
     assert "coordinator invite carol" in team.run("carol", "key block carol --yes").text
     team.run("alice", "policy sign --yes")
-    team.run("bob", "policy sign --yes")
+    team.sign_proposal("bob")
     assert "lists no key of carol any more" in team.run("alice", "key block carol --yes").text
 
 
@@ -84,11 +84,11 @@ def test_in_a_root_of_two_keys_rotate_and_a_spare_one_replaces_a_lost_laptop(tea
     for option in ("", "", "--spare"):
         made.append(team.run("bob", f"key rotate {option} --no-passphrase --yes --json").json)
         team.run("alice", "policy sign --yes")
-        assert team.run("bob", "policy sign --yes --json").json["adopted"]
+        assert team.sign_proposal("bob", "--json").json["adopted"]
     team.release("1.0", approvers="bob")
     _, laptop, spare = made
     line = team.run(OPERATOR, "coordinator invite bob --json").json["invitation"]
     team.run("bob-new", f"join {line} --key {spare['source']} --yes")
     team.run("alice", f"policy edit --revoke-key {laptop['key']} --yes")
-    assert team.run("bob-new", "policy sign --yes --json").json["adopted"]
+    assert team.sign_proposal("bob-new", "--json").json["adopted"]
     team.release("1.1", approvers="bob-new")

@@ -30,11 +30,11 @@ def test_a_newcomer_takes_a_leavers_place_and_consumers_keep_their_trust_file(te
     assert (
         joined["key"] in team.run("alice", f"policy edit --add dave=release --key {joined['key']} --yes").text
     )
-    assert team.run("bob", "policy sign --yes --json").json["adopted"]
+    assert team.sign_proposal("bob", "--json").json["adopted"]
     team.release("1.1", approvers="bob dave")
 
     team.run("alice", "policy edit --remove dave --yes")
-    signed = team.run("carol", "policy sign --yes --json").json
+    signed = team.sign_proposal("carol", "--json").json
     assert (signed["adopted"], signed["void"]) == (True, [])
     team.release("1.2", approvers="bob")
     assert team.run("dave", "approve widget@1.2 --yes", ends=3).code == "caller.unknown"
@@ -53,11 +53,11 @@ def test_members_are_told_of_a_policys_near_end_and_renew_it_for_a_year(team: Te
         re.sub(r"(?m)^expires = .*", f"expires = {soon}", rules)
     )
     team.run("alice", "policy edit policy.toml --yes")
-    team.run("bob", "policy sign --yes")
+    team.sign_proposal("bob")
     assert "quorumseal policy edit --renew" in team.run("carol", "doctor", ends=None).text
 
     team.run("carol", "policy edit --renew --yes")
-    assert team.run("bob", "policy sign --yes --json").json["adopted"]
+    assert team.sign_proposal("bob", "--json").json["adopted"]
     renewed = tomllib.loads(team.run("alice", "policy show --toml").out)
     assert renewed["expires"] > soon + timedelta(days=350)
     team.release("1.0")
@@ -72,9 +72,10 @@ def test_an_expired_policy_releases_nothing_until_it_is_renewed_across_an_air_ga
         assert team.run("alice", line, ends=3).code == "policy.expired"
     assert team.run("bob", "list").text.endswith("The root must renew it: quorumseal policy edit --renew")
 
-    team.run("alice", "policy edit --renew --yes")
+    name = team.run("alice", "policy edit --renew --yes --json").json["proposal"]
     team.run("alice", f"fetch --log {stick}/log")
-    assert "alice signed" in team.run("carol", f"policy sign --from {stick}/log --out {stick}/out --yes").text
+    signed = team.run("carol", f"policy sign {name} --from {stick}/log --out {stick}/out --yes")
+    assert "alice signed" in signed.text
     assert "The new policy holds" in team.run("bob", f"submit {stick}/out").text
     team.release("1.0")
     team.publish("widget@1.0")
@@ -105,7 +106,7 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     assert joined.text.endswith(sign)
     [new] = re.findall(r"your key (\S+)", joined.text)
     team.run("alice", f"policy sign --since {theft} --key {new} --yes")
-    signed = team.run("bob", "policy sign --yes")
+    signed = team.sign_proposal("bob")
     assert signed.text.endswith("quorumseal start --again")
     give_status(team, signed)
 

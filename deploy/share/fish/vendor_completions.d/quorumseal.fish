@@ -264,7 +264,6 @@ complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l since -x -d 'w
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l key -x -d 'a new key, as its owner has read it out to you'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l renew -d 'let it hold for a year from now'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l renew-root -d 'abandon a root that was signed and never adopted'
-complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l now -d 'do not wait for open requests, but end them'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l yes -d 'do not ask; it overrides no warning'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l home -rF -d 'your agent'"'"'s folder (default: ~/.quorumseal)'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l from -rF -d 'air-gapped: a file of fetch --log'
