@@ -3,6 +3,9 @@
 
 from base64 import b64decode, b64encode
 from datetime import UTC, datetime, timedelta, timezone
+from typing import NoReturn
+
+import pytest
 
 from quorumseal.proofs.log.cosignature import (
     Cosignature,
@@ -182,6 +185,17 @@ def test_two_keys_under_one_name_count_as_one_witness() -> None:
 def test_hundreds_of_lines_are_refused_before_any_is_verified() -> None:
     with refuses(ProofError, "at most 64 signatures"):
         read(*[by(CAROL, NAME)] * 300)
+
+
+def test_a_late_time_is_read_without_the_c_library_of_the_platform(monkeypatch: pytest.MonkeyPatch) -> None:
+    class WindowsDatetime(datetime):
+        @classmethod
+        def fromtimestamp(cls, *_: object, **__: object) -> NoReturn:
+            raise OSError(22, "Invalid argument")
+
+    late = datetime(4000, 1, 1, tzinfo=UTC)
+    monkeypatch.setattr("quorumseal.proofs.log.cosignature.datetime", WindowsDatetime)
+    assert [cosignature.at for cosignature in read(by(CAROL, NAME, at=late))] == [late]
 
 
 def test_the_last_second_of_the_year_9999_is_a_time() -> None:
