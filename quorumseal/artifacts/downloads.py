@@ -47,17 +47,26 @@ def check_address(url: str, address: str | None, *, prefixes: Sequence[str]) -> 
         raise NoAnswerError("its address is not https")
     if address is None:
         return
-    found = ip_address(address.partition("%")[0])
-    if isinstance(found, IPv6Address):
-        translated = IPv4Address(found.packed[-4:]) if found in _NAT64 else None
-        found = found.ipv4_mapped or found.sixtofour or translated or found
-    if not is_https and not found.is_loopback:
+    if not is_https and not _read_ip_address(address).is_loopback:
         raise NoAnswerError("its address is not https")
-    is_outside = (
-        found.is_global and not found.is_multicast and (isinstance(found, IPv4Address) or found in _INTERNET6)
-    )
-    if not is_own and not is_outside:
+    if not is_own and not is_public_address(address):
         raise NoAnswerError("its address is inside your network, and not under fetch in your settings")
+
+
+def is_public_address(address: str) -> bool:
+    """Return whether an IP address is on the internet, where a requester could reach it without our help."""
+    found = _read_ip_address(address)
+    is_routed = isinstance(found, IPv4Address) or found in _INTERNET6
+    return found.is_global and not found.is_multicast and is_routed
+
+
+def _read_ip_address(address: str) -> IPv4Address | IPv6Address:
+    """Parse an IP address. If an IPv6 address wraps an IPv4 address, return the IPv4 address."""
+    found = ip_address(address.partition("%")[0])
+    if isinstance(found, IPv4Address):
+        return found
+    translated = IPv4Address(found.packed[-4:]) if found in _NAT64 else None
+    return found.ipv4_mapped or found.sixtofour or translated or found
 
 
 def download_artifacts(

@@ -15,7 +15,9 @@ from quorumseal.terminal.foreign_text import visible
 
 MAX_DESCRIPTION_SECONDS: Final = 20.0
 """For all images together: a person waits for it."""
-_AWAY: Final = frozenset({"image.unreachable", "image.login", "image.unknown", "add_on.failed"})
+_AWAY: Final = frozenset(
+    {"image.unreachable", "image.not_allowed", "image.login", "image.unknown", "add_on.failed"}
+)
 
 
 class WantedImage(JsonObject):
@@ -26,6 +28,8 @@ class WantedImage(JsonObject):
     """What a request calls it; without one, it gets a name."""
     before: str | None = None
     """The digest of the image that was released before."""
+    fetch: tuple[str, ...] | None = None
+    """The agent's ``fetch`` setting, which must allow the address. None if the user typed the address."""
 
 
 class WantedImages(Document):

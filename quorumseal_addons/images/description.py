@@ -24,7 +24,7 @@ from quorumseal.seams.images import (
 from quorumseal_addons.images.errors import ImageError
 from quorumseal_addons.images.image import Image, describe_image, inspect_image, requested_image
 from quorumseal_addons.images.reference import Reference, read_reference
-from quorumseal_addons.images.registry import Repository
+from quorumseal_addons.images.registry import Allowlist, Repository
 
 _MAX_SECONDS_PER_IMAGE: Final = 10.0
 _MAX_LINES_PER_PLATFORM: Final = 4 * MAX_QUOTES
@@ -41,14 +41,17 @@ def describe_all(wanted: Sequence[WantedImage]) -> Iterator[ImageDescription]:
             reference = read_reference(each.address)
             name = reference.full_path if paths[reference.repository] > 1 else reference.repository
             seconds = min(max(end - time.monotonic(), 0), _MAX_SECONDS_PER_IMAGE)
-            yield _describe(reference, each.name or name, each.before, seconds)
+            allowlist = None if each.fetch is None else Allowlist(prefixes=each.fetch)
+            yield _describe(reference, allowlist, each.name or name, each.before, seconds)
         except ImageError as error:
             trouble = ImageTrouble(code=error.code, reason=error.reason, next_step=error.next_step)
             yield ImageDescription(trouble=trouble)
 
 
-def _describe(reference: Reference, name: str, before: str | None, seconds: float) -> ImageDescription:
-    repository, earlier = Repository(reference, seconds=seconds), None
+def _describe(
+    reference: Reference, allowlist: Allowlist | None, name: str, before: str | None, seconds: float
+) -> ImageDescription:
+    repository, earlier = Repository(reference, allowlist=allowlist, seconds=seconds), None
     image = inspect_image(repository, reference.wanted)
     artifacts = requested_image(reference, image, name).subjects
     try:

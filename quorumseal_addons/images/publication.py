@@ -22,7 +22,7 @@ from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.proofs.strict_json.objects import Digest, JsonObject
 from quorumseal.refusal import BadSignatureError, quoted
 from quorumseal.rules.cases import Case
-from quorumseal.rules.images import RequestedImage, digest_text, images_in
+from quorumseal.rules.images import IMAGE_SCHEME, RequestedImage, digest_text, images_in
 from quorumseal.rules.state import LogState
 from quorumseal.seams.outlets import OutletHost
 from quorumseal.seams.releases import ReleaseOutlet
@@ -34,7 +34,7 @@ from quorumseal_addons.images.attachments import (
     remove_signatures,
 )
 from quorumseal_addons.images.reference import find_reference, read_reference
-from quorumseal_addons.images.registry import Repository
+from quorumseal_addons.images.registry import Allowlist, Repository
 from quorumseal_addons.images.verification import BUNDLE_TYPE
 
 MAX_SIGNATURE_WAIT_SECONDS: Final = 3.0
@@ -83,6 +83,12 @@ class Registries:
     def __init__(self, host: OutletHost, prefixes: Sequence[str]) -> None:
         self._host = host
         self._prefixes = tuple(map(_read_prefix, prefixes))
+        self._allowlist = Allowlist(
+            prefixes=tuple(
+                scheme + prefix for prefix in self._prefixes for scheme in (IMAGE_SCHEME, "https://")
+            ),
+            advice='If you trust it, add "{place}" to registries under [images] in coordinator.toml.',
+        )
         self._writing = Lock()  # a registry without the referrers API loses entries if two write at once
         self._awaited: set[str] = set()
 
@@ -107,7 +113,7 @@ class Registries:
         """The requester chose the addresses, so the login is used only where the settings say."""
         for image in images_in(case.request.artifacts):
             if (reference := find_reference(image)) and f"{reference.place}/".startswith(self._prefixes):
-                yield image, Repository(reference, push=True)
+                yield image, Repository(reference, allowlist=self._allowlist, push=True)
 
     def _attach_approvals(self, case: Case) -> None:
         mark = {_APPROVALS: case.request.digest}

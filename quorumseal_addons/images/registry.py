@@ -6,9 +6,11 @@ import json
 import re
 from base64 import b64encode
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import Any, Final
 from urllib.parse import quote, urlencode, urljoin
 
+from quorumseal.artifacts.downloads import is_allowed, is_public_address
 from quorumseal.cli.http_client import (
     REDIRECTS,
     HttpAddress,
@@ -19,6 +21,7 @@ from quorumseal.cli.http_client import (
     share_time,
 )
 from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.images import IMAGE_SCHEME
 from quorumseal.value import Value, replace
 from quorumseal_addons.images.addresses import is_forbidden, is_own_address
 from quorumseal_addons.images.errors import ImageError
@@ -131,25 +134,51 @@ def digest_in(said: object) -> str:
     return found
 
 
+class Allowlist(Value):
+    """The addresses that the owner of this machine allows requests to lead to.
+
+    A requester chooses the address of an image. Without this list, they could make other people's machines
+    call hosts that they cannot reach themselves (server-side request forgery, or SSRF).
+    """
+
+    prefixes: tuple[str, ...]
+    """``oci://HOST/PATH`` allows repositories. ``https://HOST/PATH`` allows an internal server to which
+    a registry refers its clients for tokens or layers."""
+    advice: str = 'If you trust it, add "{url}" to fetch in your agent.toml.'
+    """How to allow an address, which it can name as ``{url}``, or without its scheme as ``{place}``."""
+
+    def explain_refusal(self, reason: str, url: str) -> ImageError:
+        advice = self.advice.format(url=url, place=url.partition("://")[2])
+        return ImageError("image.not_allowed", reason, advice)
+
+
 class Repository:
     """A repository of images in a registry.  It uses the login of the user who runs the command.
 
-    All calls together may take ``seconds`` from now on.
+    All calls together may take ``seconds`` from now on. The repository must be on the ``allowlist``, and its
+    registry can refer the client only to public servers or to those on the list. Pass None only if the user
+    of this machine typed the reference.
     """
 
     def __init__(
         self,
         reference: Reference,
         *,
+        allowlist: Allowlist | None,
         push: bool = False,
         login: Callable[[str], Login | None] = find_login,
         seconds: float = MAX_REGISTRY_SECONDS,
     ) -> None:
+        url = f"{IMAGE_SCHEME}{reference.place}"
+        if allowlist is not None and not is_allowed(url, allowlist.prefixes):
+            reason = f"{reference.host} was not contacted, because your settings do not allow this repository"
+            raise allowlist.explain_refusal(reason, url)
         self.host, self.name = reference.host, reference.repository
+        self._allowlist = allowlist
         self._local = _LOCAL.fullmatch(self.host) is not None
         self._actions = "pull,push" if push else "pull"
         self._login = login
-        self._client = share_time(HttpClient(seconds=seconds, check_address=self._check_address))
+        self._client = share_time(HttpClient(seconds=seconds))
         self._authorization = ""
 
     def __str__(self) -> str:
@@ -300,7 +329,7 @@ class Repository:
         most_bytes: int = MAX_MANIFEST_BYTES,
         write: Callable[[bytes], object] | None = None,
     ) -> HttpAnswer:
-        client = self._client()
+        client = replace(self._client(), check_address=partial(self._check_address, address))
         try:
             if write is None:
                 return client.call(method, address, headers, body, max_bytes=most_bytes)
@@ -340,10 +369,19 @@ class Repository:
         own = self._address(self._base)
         return (address.secure, address.host, address.port) == (own.secure, own.host, own.port)
 
-    def _check_address(self, address: str) -> None:
-        """Refuse this machine's own and link-local addresses, unless the registry is called ``localhost``."""
-        if is_forbidden(address) and not (self._local and is_own_address(address)):
-            raise NoAnswerError(f"its name means {address}, which is this machine or its own link")
+    def _check_address(self, server: HttpAddress, ip: str) -> None:
+        """Refuse an IP address of the registry, or of a server to which the registry has referred us.
+
+        This machine's own and link-local addresses are refused unless the registry is called ``localhost``.
+        """
+        if is_forbidden(ip) and not (self._local and is_own_address(ip)):
+            raise NoAnswerError(f"its name means {ip}, which is this machine or its own link")
+        if self._allowlist is None or self._is_own(server) or is_public_address(ip):
+            return
+        origin = f"{'https' if server.secure else 'http'}://{server.authority}"
+        if not is_allowed(origin + server.target.partition("?")[0], self._allowlist.prefixes):
+            reason = f"{self.host} refers to {server.authority}, an internal host that was not contacted"
+            raise self._allowlist.explain_refusal(reason, origin)
 
     def _log_in(self, challenge: str) -> str:
         """Return the Authorization header for a registry that asks for a login."""

@@ -32,7 +32,7 @@ _IN_REGISTRY: Final = "the bundle in the registry"
 def judge_image(address: str, known: Knowledge, demands: Demands) -> Verified:
     """Each person who may push can attach anything, so each bundle is judged alone."""
     reference = read_reference(address)
-    repository = Repository(reference, seconds=MAX_VERIFICATION_SECONDS)
+    repository = Repository(reference, allowlist=None, seconds=MAX_VERIFICATION_SECONDS)
     digest = repository.fetch_manifest(reference.wanted).digest
     bundles: Iterable[bytes] = fetch_attachments(repository, digest, BUNDLE_TYPE)
     if demands.bundle is not None:

@@ -103,7 +103,7 @@ def _compare_images(names: Sequence[str], until: float) -> list[Finding]:
     from quorumseal_addons.inspect.contents.memory import InventoryMemory
     from quorumseal_addons.inspect.contents.registry_images import ImageReader, find_image_changes, open_image
 
-    *before, new = (open_image(read_reference(name), until) for name in names)
+    *before, new = (open_image(read_reference(name), None, until) for name in names)
     return find_image_changes(before[0] if before else None, new, ImageReader(InventoryMemory(), until))
 
 

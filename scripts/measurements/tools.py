@@ -57,7 +57,7 @@ class Offer(Value, kw_only=False):
 
     @property
     def repository(self) -> Repository:
-        return Repository(read_reference(self.image), push=True)
+        return Repository(read_reference(self.image), allowlist=None, push=True)
 
 
 def main() -> int:

@@ -8,7 +8,7 @@ from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.documents import Subject
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
-from quorumseal.rules.images import RequestedImage, images_in
+from quorumseal.rules.images import IMAGE_SCHEME, RequestedImage, images_in
 from quorumseal.seams.images import ImageDescription, WantedImage, describe
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.value import Value
@@ -21,6 +21,13 @@ class SeenImage(Value):
 
     requested: RequestedImage
     described: ImageDescription
+    was_typed: bool = False
+    """Whether the user of this machine typed the address, which allows the machine to contact it."""
+
+    @property
+    def repository(self) -> str:
+        """The image's repository, written as an entry of the ``fetch`` setting."""
+        return IMAGE_SCHEME + self.requested.pinned.partition("@")[0]
 
     @property
     def matches(self) -> bool:
@@ -41,13 +48,20 @@ def name_images(addresses: Sequence[str]) -> tuple[SeenImage, ...]:
     for each in described:
         if each.trouble:
             raise each.trouble.explain()
-    return tuple(SeenImage(requested=images_in(each.artifacts)[0], described=each) for each in described)
+    return tuple(
+        SeenImage(requested=images_in(each.artifacts)[0], described=each, was_typed=True)
+        for each in described
+    )
 
 
-def look_at_images(artifacts: Sequence[Subject], released: Sequence[Subject]) -> tuple[SeenImage, ...]:
+def look_at_images(
+    artifacts: Sequence[Subject], released: Sequence[Subject], fetch: tuple[str, ...]
+) -> tuple[SeenImage, ...]:
+    """Describe the images of a request, contacting only the registries that ``fetch`` allows."""
     images, before = images_in(artifacts), {each.name: each.digest for each in images_in(released)}
     wanted = [
-        WantedImage(address=each.address, name=each.name, before=before.get(each.name)) for each in images
+        WantedImage(address=each.address, name=each.name, before=before.get(each.name), fetch=fetch)
+        for each in images
     ]
     return tuple(
         SeenImage(requested=image, described=described)

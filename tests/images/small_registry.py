@@ -49,7 +49,7 @@ class SmallRegistry:
     def repository(self, name: str = "widget", *, push: bool = True, seconds: float = 10) -> Repository:
         """Return one of its repositories, as the product talks to it."""
         reference = read_reference(f"{self.host}/{name}")
-        return Repository(reference, push=push, login=lambda _: None, seconds=seconds)
+        return Repository(reference, allowlist=None, push=push, login=lambda _: None, seconds=seconds)
 
     def answer(self, method: str, target: str, headers: Mapping[str, str], body: bytes) -> Reply:
         """Answer a request."""

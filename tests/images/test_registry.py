@@ -39,7 +39,9 @@ def elsewhere() -> Iterator[SmallRegistry]:
 
 
 def _logged_in(registry: SmallRegistry, login: Login | None = ALICE) -> Repository:
-    return Repository(read_reference(f"{registry.host}/widget"), login=lambda _: login, push=True)
+    return Repository(
+        read_reference(f"{registry.host}/widget"), allowlist=None, login=lambda _: login, push=True
+    )
 
 
 def test_pushed_manifests_and_blobs_can_be_fetched(registry: SmallRegistry) -> None:
@@ -82,7 +84,7 @@ def test_an_endless_answer_is_cut_off(registry: SmallRegistry) -> None:
 
 def test_a_registry_that_is_down_or_silent_is_not_waited_for(registry: SmallRegistry) -> None:
     with refuses("image.unreachable", match="does not answer as a registry"):
-        Repository(read_reference("127.0.0.1:9/widget"), seconds=1).fetch_manifest("1.0")
+        Repository(read_reference("127.0.0.1:9/widget"), allowlist=None, seconds=1).fetch_manifest("1.0")
     registry.lies["GET /v2/widget/manifests/1.0"] = Reply(pause_seconds=5)
     with refuses("image.unreachable", match="in time"):
         registry.repository(seconds=0.1).fetch_manifest("1.0")
@@ -135,7 +137,7 @@ def test_a_name_that_means_this_machine_is_no_registry(monkeypatch: pytest.Monke
     here = (socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", 443))
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: [here])
     with refuses("image.unreachable", match="its name means 127.0.0.1"):
-        Repository(read_reference("registry.acme.example/widget")).fetch_manifest("1.0")
+        Repository(read_reference("registry.acme.example/widget"), allowlist=None).fetch_manifest("1.0")
 
 
 @pytest.mark.parametrize(

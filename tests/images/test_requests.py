@@ -15,6 +15,13 @@ from tests.stage.people import People
 pytestmark = pytest.mark.slow
 
 
+@pytest.fixture(autouse=True)
+def allow_registry(people: People, registry: SmallRegistry) -> None:
+    for name in ("alice", "carol"):
+        home = people.laptops.home(name)
+        home.write_settings(replace(home.read_settings(), fetch=(f"oci://{registry.host}",)))
+
+
 def test_an_image_goes_from_the_request_to_a_command_that_verifies_it(
     people: People, registry: SmallRegistry
 ) -> None:
@@ -80,6 +87,12 @@ def test_a_requester_hears_why_an_image_cannot_be_asked_for(people: People, regi
     assert (
         people.refused("rita", f"{start} {image}:1.0 --image {image}:1.0", ends=2).code == "usage.arguments"
     )
+
+
+def test_an_empty_allowlist_reaches_the_child_process_and_allows_nothing(registry: SmallRegistry) -> None:
+    (described,) = describe([WantedImage(address=f"{registry.host}/widget:1.0", fetch=())])
+    assert described.trouble is not None
+    assert (described.trouble.code, registry.heard) == ("image.not_allowed", [])
 
 
 def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(registry: SmallRegistry) -> None:

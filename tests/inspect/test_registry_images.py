@@ -60,7 +60,9 @@ def compare(registry: SmallRegistry, layers: Sequence[bytes], **runs: Any) -> li
     """Return what needs an explanation in a new image."""
     small_image("1.1", layers=layers, config={"config": RUNS | runs}).place(registry, "1.1")
     until = time.monotonic() + 60
-    old, new = (open_image(read_reference(f"{registry.host}/widget:{tag}"), until) for tag in ("1.0", "1.1"))
+    old, new = (
+        open_image(read_reference(f"{registry.host}/widget:{tag}"), None, until) for tag in ("1.0", "1.1")
+    )
     found = find_image_changes(old, new, ImageReader(InventoryMemory(), until))
     return [change for change in found if change.is_warning]
 
@@ -140,7 +142,7 @@ def test_a_review_compares_images_by_digest_and_all_is_new_if_the_one_before_is_
 ) -> None:
     def requested(tag: str) -> LocalFile:
         address = f"{registry.host}/widget:{tag}"
-        digest = open_image(read_reference(address), time.monotonic() + 60).image.digest
+        digest = open_image(read_reference(address), None, time.monotonic() + 60).image.digest
         return LocalFile(name="widget", sha256=digest.removeprefix("sha256:"), uri=f"oci://{address}")
 
     small_image("1.1", layers=[BASE, EMPTY, app("1.1")], config={"config": RUNS}).place(registry, "1.1")
@@ -148,7 +150,13 @@ def test_a_review_compares_images_by_digest_and_all_is_new_if_the_one_before_is_
     small_image("moved", layers=[EMPTY], config={"config": {"User": "0"}}).place(registry, "1.1")
     gone = LocalFile(name="widget", sha256="00" * 32, uri=old.uri)
     calm, alarming = (
-        codes_of(sample(new, baseline=Baseline(version="1.0", asked_at=START, artifacts=(each,))))
+        codes_of(
+            sample(
+                new,
+                baseline=Baseline(version="1.0", asked_at=START, artifacts=(each,)),
+                fetch=(f"oci://{registry.host}",),
+            )
+        )
         for each in (old, gone)
     )
     assert calm == set()

@@ -130,6 +130,12 @@ class Team:
         self.give("consumer", self.machine(next(iter(invited["invitations"]))) / ".quorumseal" / "trust.json")
         return self
 
+    def allow_registry(self, host: str, *machines: str) -> None:
+        """Let the agents of these machines contact a registry."""
+        for machine in machines:
+            settings = self.machine(machine) / ".quorumseal/agent.toml"
+            settings.write_text(f'fetch = ["oci://{host}"]\n{settings.read_text()}')
+
     def give(self, machine: str, file: Path) -> Path:
         """Carry a file to a machine."""
         copy = self.machine(machine) / file.name

@@ -23,7 +23,7 @@ from quorumseal.value import Value, replace
 from quorumseal_addons.images.errors import ImageError
 from quorumseal_addons.images.image import Image, Layer, Platform, inspect_image
 from quorumseal_addons.images.reference import Reference, read_reference
-from quorumseal_addons.images.registry import Repository
+from quorumseal_addons.images.registry import Allowlist, Repository
 from quorumseal_addons.inspect.contents.inventory import Format, Inventory
 from quorumseal_addons.inspect.contents.memory import InventoryMemory
 from quorumseal_addons.inspect.contents.reader import compare_inventories, read_inventory
@@ -45,11 +45,15 @@ class RegistryImage(Value):
     image: Image
 
 
-def open_image(reference: Reference, until: float) -> RegistryImage:
+def open_image(reference: Reference, allowlist: Allowlist | None, until: float) -> RegistryImage:
     """Read an image's description, without its layers."""
-    repository = Repository(reference, seconds=min(MAX_DESCRIPTION_SECONDS, until - time.monotonic()))
+    repository = Repository(
+        reference, allowlist=allowlist, seconds=min(MAX_DESCRIPTION_SECONDS, until - time.monotonic())
+    )
     image = inspect_image(repository, reference.wanted)
-    return RegistryImage(repository=Repository(reference, seconds=until - time.monotonic()), image=image)
+    return RegistryImage(
+        repository=Repository(reference, allowlist=allowlist, seconds=until - time.monotonic()), image=image
+    )
 
 
 class ImagePart(Value):
@@ -137,10 +141,11 @@ def compare_images(sample: Sample, memory: InventoryMemory, until: float) -> Ite
     """Yield what is new in each image of a release.  Its digest counts: its tag may lead elsewhere by now."""
     images, last = _list_images(sample.artifacts), sample.baseline
     earlier, reader = _list_images(last.artifacts if last else ()), ImageReader(memory, until)
+    allowlist = Allowlist(prefixes=sample.fetch)
     for image in images:
         before, old = _find_image_before(image, earlier), None
         try:
-            new = open_image(read_reference(image.pinned), until)
+            new = open_image(read_reference(image.pinned), allowlist, until)
         except Refusal as reason:
             yield place_finding(describe_unread(str(reason)), image.name)
             continue
@@ -148,12 +153,17 @@ def compare_images(sample: Sample, memory: InventoryMemory, until: float) -> Ite
             yield warning("new-artifact", f"{last.version} had no such image", [image.name])
         elif last and before:
             try:
-                old = open_image(read_reference(before.pinned), until)
+                old = open_image(read_reference(before.pinned), allowlist, until)
             except Refusal as reason:
                 says = f"The image of {last.version} cannot be fetched, so everything counts as new"
-                yield warning("baseline-missing", says, [str(reason)])
+                yield warning("baseline-missing", says, _explain(reason))
         for found in find_image_changes(old, new, reader):
             yield place_finding(found, image.name) if len(images) > 1 else found
+
+
+def _explain(refusal: Refusal) -> list[str]:
+    """Return why a registry did not help, and what the approver can do about it."""
+    return [str(refusal), refusal.next_step] if isinstance(refusal, ImageError) else [str(refusal)]
 
 
 def _list_images(artifacts: Sequence[LocalFile]) -> tuple[RequestedImage, ...]:

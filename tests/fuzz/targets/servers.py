@@ -65,7 +65,9 @@ def _download() -> None:
 
 
 def _repository() -> Repository:
-    return Repository(read_reference("registry.acme.example/widget"), login=lambda _: None, seconds=60)
+    return Repository(
+        read_reference("registry.acme.example/widget"), allowlist=None, login=lambda _: None, seconds=60
+    )
 
 
 def _fetch_blob() -> None:
@@ -127,7 +129,7 @@ def read_image(data: bytes) -> None:
 
     with patch.object(Repository, "_send", send):
         found = description._describe(
-            read_reference("a.example/widget"), "widget", digests[-2:][0].decode(), 60
+            read_reference("a.example/widget"), None, "widget", digests[-2:][0].decode(), 60
         )
     json.dumps(found.to_json(), ensure_ascii=False).encode()
     for each in found.artifacts:

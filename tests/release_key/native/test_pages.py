@@ -129,6 +129,7 @@ def test_the_page_for_helm_and_images_works() -> None:
     with reading("helm gpg crane notation") as alice, serving(REGISTRY, alice.workshop):
         environment = alice.workshop.environment
         environment["REGISTRY"] = f"localhost:{environment['REGISTRY']}"
+        alice.team.allow_registry(environment["REGISTRY"], "bob", "carol")
         alice.follow("helm.md", BUILDS["Helm"], image)
         assert "notary.signature" in alice.workshop.run('notation list "$REGISTRY/widget:1.0"').out
 
