@@ -2,7 +2,11 @@
 """Whose word blocks a key.  A thief who has one key can block that key, and nothing that its owner needs.
 
 Any key can block itself; its owner's agent keys follow once they have no other key.  All else takes two
-persons within a week, of whom the owner may be one.  Only a policy that drops a key ends its block.
+persons within a week, of whom the owner may be one.  Only a policy ends a block, either by removing the
+key or by listing it in ``unblocks``.
+
+A blocked key cannot request, approve, reject, block, or cosign. It still counts for the root's quorum,
+because otherwise two members could block the whole root and nobody could undo it.
 """
 
 from collections.abc import Sequence, Set

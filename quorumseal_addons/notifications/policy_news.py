@@ -41,7 +41,9 @@ def _draw_blocks(state: LogState, history: History) -> Iterator[Notification]:
                     at=logged.entry.at,
                     to=everybody(state),
                     subject=f"A key of {name} is blocked",
-                    paragraphs=("Its approvals of open requests do not count. The root must replace it.",),
+                    paragraphs=(
+                        "Its approvals of open requests do not count. The root must revoke or unblock it.",
+                    ),
                     command="quorumseal policy show",
                 )
 
@@ -53,6 +55,8 @@ def _draw_adoption(state: LogState, history: History) -> Iterator[Notification]:
         said = f"The root has signed it. It holds until {day_text(state.policy.expires)}."
         if old.revoked_keys != state.policy.revoked_keys:
             said += "\nIt revokes keys. Releases that need one of them may count no more."
+        if state.terms.unblocks:
+            said += "\nIt unblocks keys, so whoever has those keys can sign again."
         yield Notification(
             kind="policy",
             about=state.policy.digest,

@@ -88,7 +88,10 @@ def _examine_listing(agent: Agent) -> Iterator[Diagnosis]:
         return
     key = agent.listed_key()
     if key.id in blocked or Key.of(agent.agent_key.public).id in blocked:
-        yield wrong("Your key is blocked", "Ask a colleague for an invitation, and join in a new home.")
+        yield wrong(
+            "Your key is blocked",
+            "If it was not stolen, ask the root to unblock it. Otherwise, join again in a new home.",
+        )
     else:
         yield fine(f"The policy lists your key for {settings.name}")
     if settings.next_key is not None and Key.of(read_public_key(settings.next_key)) != key:

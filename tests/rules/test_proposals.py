@@ -164,13 +164,27 @@ def test_nobody_spoils_or_pads_the_signatures_of_others() -> None:
     assert answer(reread, replace(kept, policy_signatures=false * 2)) == MALFORMED
 
 
-def test_a_blocked_key_governs_only_if_the_root_would_be_locked_out() -> None:
+def test_a_blocked_key_still_counts_for_the_root() -> None:
     office = Office()
     proposal = office.propose("alice carol")
-    office.block("carol", "carol")
-    assert awaited_signers(proposal, office.state) == ("bob",)
-    office.block("bob", "dan rita")
+    office.block("carol", "dan rita")
+    assert awaited_signers(proposal, office.state) == ()
     assert attempt(office, office.adopt, proposal) == OK
+
+
+def test_a_block_ends_only_with_a_policy_that_unblocks_the_key() -> None:
+    office = Office()
+    office.block("carol", "dan rita")
+    office.change()
+    assert office.state.blocked == {key("carol").id, key("carol/witness").id}
+    office.change(notes=replace(TERMS, unblocks=frozenset({key("carol").id})).to_json())
+    assert office.state.blocked == {key("carol/witness").id}
+
+
+def test_a_policy_cannot_unblock_a_key_before_it_is_blocked() -> None:
+    office = Office()
+    notes = replace(TERMS, unblocks=frozenset({key("carol").id})).to_json()
+    assert attempt(office, office.change, notes=notes) == "proposal.unblocks"
 
 
 def test_a_draft_may_be_older_than_the_last_release_and_not_than_the_last_policy() -> None:

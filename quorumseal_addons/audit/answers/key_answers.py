@@ -38,6 +38,8 @@ class Loss(Value):
     reason: str | None = None
     """The digest of the first that was given."""
     blocked_at: datetime | None = None
+    unblocked_at: datetime | None = None
+    """Set only if the key was not blocked again afterward."""
     revoked_at: datetime | None = None
     good_until: str | None = None
 
@@ -48,10 +50,16 @@ def list_lost_keys(audit: Audit) -> Iterator[AuditRow]:
         together[loss.owner, loss.asked_at or loss.revoked_at][key] = loss
     for losses in together.values():
         # An agent's key may only have been dropped, so the key that fared worst speaks for all.
-        loss = max(losses.values(), key=lambda each: (bool(each.revoked_at), bool(each.blocked_at)))
-        times = [each for each in (loss.asked_at, loss.blocked_at, loss.revoked_at) if each]
+        loss = max(losses.values(), key=_severity)
+        times = [
+            each for each in (loss.asked_at, loss.blocked_at, loss.unblocked_at, loss.revoked_at) if each
+        ]
         if within := [each for each in times if audit.period.has(each)]:
             yield _describe(loss, losses.keys(), within[0], audit)
+
+
+def _severity(loss: Loss) -> tuple[bool, bool, bool]:
+    return bool(loss.revoked_at), bool(loss.blocked_at), not loss.unblocked_at
 
 
 def _find_losses(audit: Audit) -> dict[str, Loss]:
@@ -59,7 +67,10 @@ def _find_losses(audit: Audit) -> dict[str, Loss]:
     for logged, block in all_blocks(audit.store):
         for key in sorted(block.keys):
             first = Loss(
-                owner=block.owner, asked_at=logged.entry.at, blocked_at=audit.replay.blocked_at.get(key)
+                owner=block.owner,
+                asked_at=logged.entry.at,
+                blocked_at=audit.replay.blocked_at.get(key),
+                unblocked_at=audit.replay.unblocked_at.get(key),
             )
             loss = losses.get(key, first)
             losses[key] = replace(
@@ -83,6 +94,8 @@ def _describe(loss: Loss, keys: Set[str], at: datetime, audit: Audit) -> AuditRo
         )
     if loss.revoked_at:
         steps.append(f"the root revoked it on {day_text(loss.revoked_at)}")
+    elif loss.unblocked_at:
+        steps.append(f"the root unblocked it on {day_text(loss.unblocked_at)}")
     elif loss.blocked_at:
         steps.append("it is not revoked, so consumers count all that it signed")
     rested = {case.release: case.request for case in _find_resting(loss, keys, audit)}
@@ -102,7 +115,9 @@ def _describe(loss: Loss, keys: Set[str], at: datetime, audit: Audit) -> AuditRo
     )
     return AuditRow(
         at=at,
-        mark=Mark.ALARM if void or (loss.blocked_at and not loss.revoked_at) else Mark.WARNING,
+        mark=Mark.ALARM
+        if void or (loss.blocked_at and not (loss.revoked_at or loss.unblocked_at))
+        else Mark.WARNING,
         says=f"{loss.owner}'s key was reported lost or stolen: {'; '.join(steps)}",
         details=(
             *([counts] if loss.revoked_at else []),
@@ -114,6 +129,7 @@ def _describe(loss: Loss, keys: Set[str], at: datetime, audit: Audit) -> AuditRo
             "keys": tuple(sorted(_fingerprint_of(each, audit) for each in keys)),
             "blockers": tuple(sorted(loss.blockers)),
             "blocked_at": loss.blocked_at,
+            "unblocked_at": loss.unblocked_at,
             "revoked_at": loss.revoked_at,
             "good_until": last_good.entry.at if last_good else None,
             "rested_on_it": tuple(rested),

@@ -54,7 +54,7 @@ QUESTIONS: Final[dict[str, tuple[Inquiry, Callable[[Audit], Iterator[AuditRow]]]
     ),
     "keys": (
         Inquiry("whose key was stolen, and what rested on it?", "lost key", "lost keys",
-              "owner keys blockers blocked_at revoked_at good_until rested_on_it approved_again "
+              "owner keys blockers blocked_at unblocked_at revoked_at good_until rested_on_it approved_again "
               "still_void why",
               "Lost or stolen keys"),
         key_answers.list_lost_keys,

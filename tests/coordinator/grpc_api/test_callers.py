@@ -6,8 +6,9 @@ from datetime import timedelta
 
 import pytest
 
-from coordinator.grpc_api.callers import network_of
+from coordinator.grpc_api.callers import Callers, network_of
 from quorumseal.wire.call_tokens import CALL_HEADER, CallToken
+from tests.kernel.answers import OK, answer
 from tests.stage.keys import secret
 from tests.stage.served import METHODS, Served, ask_raw, now, refusal_of, token_of
 
@@ -63,3 +64,26 @@ def test_nothing_older_than_tls_1_3_is_spoken(served: Served) -> None:
 )
 def test_strangers_are_counted_by_their_address_or_their_households_network(peer: str, network: str) -> None:
     assert network_of(peer) == network
+
+
+@pytest.mark.parametrize(
+    ("name", "allowed"), [("carol", {"ReadLog", "GetProposals", "PutProposal"}), ("dan", set())]
+)
+def test_a_blocked_agent_can_only_sign_policies_and_only_if_it_is_in_the_root(
+    served: Served, name: str, allowed: set[str]
+) -> None:
+    served.block(name, "alice bob")
+    callers = Callers(served.writer, served.api._membership, lambda: None)
+    answers = {method: answer(callers.identify, method, token_of(name)) for method in METHODS}
+    assert answers == {method: OK if method in allowed else "key.blocked" for method in METHODS}
+
+
+def test_a_blocked_root_member_who_reads_the_log_is_not_heard_as_a_witness(
+    served: Served, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    served.block("carol", "alice bob")
+    heard = list[str]()
+    monkeypatch.setattr(served.writer, "hear", lambda witness, *_: heard.append(witness))
+    for name in "alice", "carol":
+        ask_raw(served, "ReadLog", b"", token_of(name))
+    assert heard == ["acme/alice"]

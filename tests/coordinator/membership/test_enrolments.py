@@ -112,7 +112,7 @@ def test_a_thief_keeps_no_door_open_and_a_block_ends_what_the_key_vouched_for(se
     assert not may_call(served, "carol/2")
     served.block("carol", "alice bob")
     assert enrolled(served) == []
-    assert refusal_of(served.link("carol").read_log, None, 0).code == "key.blocked"
+    assert refusal_of(served.link("carol").get_attachments, [key("log").id]).code == "key.blocked"
     assert refusal_of(link.enroll, enrolment_of("carol/3", secret("carol"))).code == "key.blocked"
 
 

@@ -83,9 +83,7 @@ def test_a_proposal_needs_a_signature_of_the_present_root_and_a_log_key_that_is_
         ROOT, previous=state.root.digest, signers=(signer("dan", "root"), signer("rita", "root"))
     )
     coup = proposal_of(served.propose("").policy, own_root, "dan rita", state)
-    signed_by_carol = served.propose("carol")
-    served.block("carol", "alice bob")
-    for proposal in served.propose(""), coup, signed_by_carol:
+    for proposal in served.propose(""), coup:
         assert refusal_of(link.put_proposal, proposal).code == "proposal.not_signed"
     elsewhere = served.propose(log=witnessed_log(by="mallory"))
     assert refusal_of(link.put_proposal, elsewhere).code == "proposal.log_key"
@@ -101,17 +99,14 @@ def test_a_flood_of_proposals_displaces_only_its_senders_own(served: Served) -> 
     assert {*kept(bob)} == {each.policy.digest for each in (alices, *flood[-MAX_PROPOSALS_PER_CALLER:])}
 
 
-@pytest.mark.parametrize("is_old", [False, True])
-def test_a_proposal_goes_when_it_is_old_or_its_only_signer_is_blocked(served: Served, is_old: bool) -> None:
-    link = served.link("dan")
-    link.put_proposal(served.propose("carol"))
-    if is_old:
+def test_a_proposal_outlasts_a_block_of_its_only_signer_and_goes_when_it_is_old(served: Served) -> None:
+    link, proposal = served.link("dan"), served.propose("carol")
+    link.put_proposal(proposal)
+    served.block("carol", "alice bob")
+    for age, expected in (DAY, [proposal.policy.digest]), (PROPOSAL_LIFETIME, []):
         with served.storage.writing() as transaction:
-            roll = Roll(load_papers(transaction), served.state)
-            tend_proposals(transaction, roll, at=now() + PROPOSAL_LIFETIME)
-    else:
-        served.block("carol", "alice bob")
-    assert kept(link) == []
+            tend_proposals(transaction, Roll(load_papers(transaction), served.state), at=now() + age)
+        assert kept(link) == expected
 
 
 def test_a_fully_signed_proposal_is_adopted_at_once_although_a_request_is_open(served: Served) -> None:

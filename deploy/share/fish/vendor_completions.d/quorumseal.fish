@@ -260,6 +260,7 @@ complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l add -x -d 'lis
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l machine -d 'those whom --add names are machines'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l remove -x -d 'what they have approved stays good'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l revoke-key -x -d 'revoke all keys they ever had, or one fingerprint'
+complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l unblock -x -d 'end the block on their keys, or on one fingerprint'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l since -x -d 'when revoked keys were stolen (default: a week before their block)'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l key -x -d 'a new key, as its owner has read it out to you'
 complete -c quorumseal -n '__quorumseal_after "policy edit *"' -l renew -d 'let it hold for a year from now'
