@@ -13,7 +13,7 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
-from typing import Final, NoReturn
+from typing import Final, NoReturn, TextIO
 
 from quorumseal.cli.dialogue import can_ask
 from quorumseal.cli.files import reading
@@ -25,13 +25,15 @@ from quorumseal.terminal.screen import Screen, print_json
 
 ABOUT: Final = """\
 Release a file of yours as a team of three would. You play alice, who asks, and
-bob and carol, who approve. Nothing leaves this machine.
+bob and carol, who approve. Without a terminal, or with --yes, the demo plays all
+three by itself. It ends by verifying the file. Nothing leaves this machine.
 
 You hold every key, so it is a drill, which verify refuses unless you allow it.
 The keys are deleted at the end; the bundle stays in a temporary folder."""
 
 _ROLES: Final = {"alice": "engineering", "bob": "security", "carol": "release"}
 _OPERATOR: Final = "operator"
+_CONSUMER: Final = "consumer"
 _MAX_SECONDS_TO_END: Final = 10
 _SECONDS_BETWEEN_LOOKS: Final = 0.05
 
@@ -42,30 +44,30 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    if not arguments.yes and not can_ask():
-        raise ExplainedError("usage.no_terminal", "There is nobody to play the roles", "Add --yes.")
     if arguments.file is not None:
         with reading(arguments.file):
             os.stat(arguments.file)  # noqa: PTH116 - pathlib takes "" for the present folder
     for closed in (signal.SIGHUP, signal.SIGTERM):
         signal.signal(closed, _interrupt)
+    stream = sys.stderr if arguments.json else sys.stdout
     with _keeping_only_on_success() as kept:
         file = Path(arguments.file).absolute() if arguments.file else kept / "widget-1.0.txt"
         if not arguments.file:
             file.write_text("hello\n")
         product, version = name_release(file.name)
         with tempfile.TemporaryDirectory(dir=kept) as machines, ExitStack() as processes:
-            screen = Screen(sys.stderr if arguments.json else sys.stdout)
-            drill = _Drill(Path(machines), processes, screen, is_played=not arguments.yes)
+            drill = _Drill(Path(machines), processes, stream, is_played=can_ask() and not arguments.yes)
             drill.found(product)
             drill.release(f"{product}@{version}", file, kept)
-    (bundle,) = kept.glob("*.quorumseal.json")
-    words = [str(file), "--bundle", str(bundle), "--trust", str(kept / "trust.json"), "--allow-drill"]
-    verify = f"quorumseal verify {' '.join(map(as_word, words))}"
+            (bundle,) = kept.glob("*.quorumseal.json")
+            trust = kept / "trust.json"
+            words = ["verify", str(file), "--bundle", str(bundle), "--trust", str(trust), "--allow-drill"]
+            drill.verify(file, words)
+    verify = f"quorumseal {' '.join(map(as_word, words))}"
     if arguments.json:
         print_json({"done": True, "folder": str(kept), "bundle": str(bundle), "verify": verify})
     else:
-        _draw_end(screen, f"{product} {version}", verify)
+        _draw_end(Screen(stream), f"{product} {version}", verify)
     return Exit.DONE
 
 
@@ -79,8 +81,9 @@ def name_release(file_name: str) -> tuple[str, str]:
 class _Drill:
     """An operator and three people, each with a folder of their own."""
 
-    def __init__(self, machines: Path, processes: ExitStack, screen: Screen, *, is_played: bool) -> None:
-        self._machines, self._processes, self._screen = machines, processes, screen
+    def __init__(self, machines: Path, processes: ExitStack, stream: TextIO, *, is_played: bool) -> None:
+        self._machines, self._processes = machines, processes
+        self._stream, self._screen = stream, Screen(stream)
         self._is_played = is_played
 
     def found(self, product: str) -> None:
@@ -114,6 +117,12 @@ class _Drill:
         self._show("alice gets the bundle", f"fetch {release}")
         self._finish("alice", self._start("alice", ["fetch", release, "--to", str(kept)]))
         shutil.copy(self._machines / "alice" / "trust.json", kept)
+
+    def verify(self, file: Path, words: Sequence[str]) -> None:
+        """Run ``verify`` as a consumer would, and show its output."""
+        self._show("A consumer verifies the file, offline", f"verify {as_word(file.name)} …")
+        self._screen.line()
+        self._finish(_CONSUMER, self._start(_CONSUMER, words, stdout=self._stream.fileno()))
 
     def _sign(self, name: str, does: str, words: Sequence[str], file: Path) -> None:
         self._show(f"{name} {does}", " ".join([*words, as_word(file.name)]))
@@ -209,5 +218,5 @@ def _draw_end(screen: Screen, release: str, verify: str) -> None:
     if shutil.which("quorumseal") is None:
         programs = as_word(str(Path(sys.executable).parent))
         screen.command("To type its commands:", f'export PATH={programs}:"$PATH"')
-    screen.line("Check it as your users would:")
+    screen.line("To verify the file again:")
     screen.command("", verify)

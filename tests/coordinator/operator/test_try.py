@@ -26,13 +26,15 @@ def assert_no_process_is_left(process: subprocess.Popen[str]) -> None:
 
 
 @pytest.mark.slow
-def test_a_drill_leaves_a_verification_that_works_and_neither_key_nor_process(
+def test_without_a_terminal_the_demo_plays_all_roles_verifies_and_leaves_no_key_or_process(
     team: Team, temporary: Path
 ) -> None:
     with ZipFile(team.machine("you") / "my tool-2.1.zip", "w") as archive:  # the inspectors read it
         archive.writestr("tool.txt", "a build")
-    process = team.spawn("you", "try 'my tool-2.1.zip' --yes", start_new_session=True)
-    verify = team.finish(process).out.splitlines()[-1].strip().removeprefix("quorumseal ")
+    process = team.spawn("you", "try 'my tool-2.1.zip'", stdin=subprocess.DEVNULL, start_new_session=True)
+    output = team.finish(process).out
+    assert "is my-tool 2.1" in " ".join(output.partition("$ quorumseal verify")[2].split())
+    verify = output.splitlines()[-1].strip().removeprefix("quorumseal ")
     assert_no_process_is_left(process)
     left = {path.name for path in temporary.glob("*/*")}
     assert left == {"my-tool@2.1.quorumseal.json", "status.json", "trust.json"}
@@ -65,11 +67,8 @@ def test_a_terminal_that_is_closed_in_the_middle_leaves_nothing(team: Team, temp
     assert [*temporary.iterdir()] == []
 
 
-@pytest.mark.parametrize(
-    ("line", "code"), [("try", "usage.no_terminal"), ("try missing --yes", "usage.file")]
-)
-def test_it_needs_somebody_to_play_and_a_file_that_is_there(line: str, code: str) -> None:
-    assert type_in(line, ends=2).code == code
+def test_a_missing_file_is_refused() -> None:
+    assert type_in("try missing", ends=2).code == "usage.file"
 
 
 @pytest.mark.parametrize(
