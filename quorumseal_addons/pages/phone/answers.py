@@ -36,6 +36,12 @@ _STANDINGS: Final = {
     Condition.AWAITS_WITNESS: "approved",
 }
 
+TOO_LARGE: Final = "phone.too_large"
+MAX_BODY_VALUES: Final = 32
+"""The page sends a few fixed fields whose values are base64 strings, so an honest body has about ten."""
+MAX_ENROLLMENT_BYTES: Final = 8 << 10
+"""An enrollment names its own keys, so it must be parsed before its signatures can be verified."""
+
 Answer: TypeAlias = dict[str, JsonValue]
 
 
@@ -82,13 +88,17 @@ def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answe
 
 
 def take_decision(host: PasskeyHost, page: str, body: bytes) -> Answer:
-    """The writer sees only what a listed passkey has signed, and not twice: bundles are public."""
-    sent = read_object(body, Signed)
+    """Submit an approval or rejection that a passkey of the active policy has signed.
+
+    Anyone can call this, so the signature is verified before the payload is parsed.  A decision that is
+    already in the log does not reach the writer again, because anyone can copy one from a public bundle.
+    """
+    sent = _read_signed(body)
     envelope = sent.envelope
     with host.log() as (state, history):
+        signers = state.policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
+        require(any(_is_of(page, signer.key, state) for signer in signers), NOT_ASKED)
         case = _find_case(find_decided_request(envelope.payload) or "", state, history)
-        signed = case.ceremony.policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
-        require(any(_is_of(page, each.key, state) for each in signed), NOT_ASKED)
     if not case.has_decision(digest_of(envelope.payload)):
         require(case.ending is None, "ceremony.ended", release=case.release)
         host.submit(envelope, [Attachment(data=each) for each in sent.attachments])
@@ -102,7 +112,8 @@ def check_invitation(host: PasskeyHost, key_id: str) -> Answer:
 
 
 def take_enrolment(host: PasskeyHost, body: bytes) -> Answer:
-    envelope = read_object(body, Signed).envelope
+    require(len(body) <= MAX_ENROLLMENT_BYTES, TOO_LARGE)
+    envelope = _read_signed(body).envelope
     enrolment = open_enrolment(envelope)
     require(enrolment.agent_key is None, "enrolment.keys")
     try:
@@ -112,6 +123,16 @@ def take_enrolment(host: PasskeyHost, body: bytes) -> Answer:
             raise
     host.enrol(envelope)
     return {}
+
+
+def _read_signed(body: bytes) -> Signed:
+    """Parse an unauthenticated request body.
+
+    The cost of strict JSON parsing depends on the number of values, far more than on the number of bytes.
+    Without this limit, a few requests per second would use up the CPU and keep vetoes from arriving.
+    """
+    require(sum(map(body.count, (b",", b"[", b"{"))) <= MAX_BODY_VALUES, TOO_LARGE)
+    return read_object(body, Signed)
 
 
 def _find_case(request: str, state: LogState, history: History) -> Case:

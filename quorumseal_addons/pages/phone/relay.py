@@ -80,5 +80,5 @@ async def _read_body(request: Request) -> bytes:
     async with asyncio.timeout(MAX_BODY_SECONDS):
         async for piece in request.stream():
             body += piece
-            require(len(body) <= MAX_BODY_BYTES, "phone.too_large")
+            require(len(body) <= MAX_BODY_BYTES, answers.TOO_LARGE)
     return bytes(body)

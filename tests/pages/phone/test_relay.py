@@ -1,9 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the coordinator answers to callers who need no browser."""
 
+import itertools
 import json
 import socket
+import sys
+from collections.abc import Callable
 from contextlib import ExitStack, closing
+from functools import partial
 from http.client import HTTPConnection
 from typing import Any
 
@@ -12,6 +16,8 @@ import pytest
 from coordinator.membership.operations import invite
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.value import replace
+from quorumseal_addons.pages.phone.answers import take_decision, take_enrolment
 from quorumseal_addons.pages.phone.relay import MAX_BODY_BYTES
 from tests.pages.phone.stage import Relayed
 from tests.stage.authenticators import PAGE
@@ -54,7 +60,37 @@ def test_the_relay_takes_only_what_a_listed_passkey_has_signed(by: str, acme: Re
 @pytest.mark.parametrize("path", ["decisions", "enrolments"])
 def test_a_body_is_small_and_well_formed(path: str, acme: Relayed) -> None:
     assert call(acme, path, b" " * (MAX_BODY_BYTES + 1)) == {"code": "phone.too_large"}
-    assert call(acme, path, b"[" * 1000) == {"code": "format.malformed"}
+    assert call(acme, path, b"[" * 1000) == {"code": "phone.too_large"}
+    assert call(acme, path, b"[") == {"code": "format.malformed"}
+
+
+def count_function_calls(work: Callable[[], object]) -> int:
+    """Measure work without a clock, so that the result is the same on every machine."""
+    calls = itertools.count()
+    sys.setprofile(lambda *_: next(calls))
+    try:
+        work()
+    finally:
+        sys.setprofile(None)
+    return next(calls)
+
+
+@pytest.mark.parametrize("path", ["decisions", "enrolments"])
+@pytest.mark.parametrize("place", ["body", "payload"])
+def test_an_unauthenticated_request_cannot_make_the_relay_parse_many_values(
+    path: str, place: str, acme: Relayed
+) -> None:
+    body = b"[" + b'{"a":1},' * 80_000 + b"1]"
+    if place == "payload":
+        forged = replace(approval("pia/phone", acme.start(), now(), "product"), payload=body)
+        body = json.dumps({"envelope": forged.to_json(), "attachments": []}).encode()
+    assert len(body) <= MAX_BODY_BYTES
+    take = (
+        partial(take_decision, acme.host, PAGE) if path == "decisions" else partial(take_enrolment, acme.host)
+    )
+    size = acme.state.size
+    assert count_function_calls(lambda: refusal_of(take, body)) < 80_000
+    assert acme.state.size == size
 
 
 def test_half_sent_bodies_stop_no_decision(acme: Relayed) -> None:

@@ -110,6 +110,7 @@ const INVITE_AGAIN = 'Ask for a new link.'
 /** The coordinator sends only a code, so it can put no words on this page. */
 const REFUSALS = {
   'phone.not_asked': 'Nothing waits for your passkey under this link. Open the link of your newest message.',
+  'phone.too_large': 'The coordinator refused this message because it is too large, so nothing was recorded. Ask a colleague to decide on a computer.',
   'ceremony.ended': 'This request has ended, so your decision was not taken.',
   'ceremony.expired': 'The time for this request is over, so your decision was not taken.',
   'decision.repeated': 'You have approved this already.',
