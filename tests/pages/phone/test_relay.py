@@ -82,7 +82,9 @@ def test_an_unauthenticated_request_cannot_make_the_relay_parse_many_values(
 ) -> None:
     body = b"[" + b'{"a":1},' * 80_000 + b"1]"
     if place == "payload":
-        forged = replace(approval("pia/phone", acme.start(), now(), "product"), payload=body)
+        decision = approval("pia/phone", acme.start(), now(), "product")
+        enrollment = enrolment_of("zoe/phone", invitation_key(acme, "zoe", PAGE), agent_key=None)
+        forged = replace(decision if path == "decisions" else enrollment, payload=body)
         body = json.dumps({"envelope": forged.to_json(), "attachments": []}).encode()
     assert len(body) <= MAX_BODY_BYTES
     take = (
