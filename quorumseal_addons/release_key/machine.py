@@ -1,5 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The machine that has a release key.  An attacker may own the coordinator, and write every question."""
+"""The machine that has a release key.  An attacker may own the coordinator, and write every question.
+
+The machine remembers the newest root and policy that it has verified, and refuses older ones.  It accepts
+new ones only through the coordinator's command.  The pipeline that calls ``sign --by`` cannot change them:
+otherwise, former root members who can run the pipeline could sign a policy of their own with their old keys,
+and have it adopted by a machine that has not yet heard of their removal.
+"""
 
 import fcntl
 from collections.abc import Iterator
@@ -11,7 +17,8 @@ from typing import Final
 from quorumseal.cli.files import open_plain_file, read_bytes, replace_file
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, read_payload, write_file
 from quorumseal.kernel.entries import Outcome
-from quorumseal.kernel.policy import Root
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.roots import SignedPolicy, open_policy
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status import StatusFile, VerifiedStatus, open_status
 from quorumseal.kernel.trust import Trust
@@ -25,6 +32,7 @@ from quorumseal_addons.release_key.signatures import messages_of
 
 MEMORY_NAME: Final = "memory.json"
 KEY_NAME: Final = "release.key"
+POLICY_NOT_RECEIVED: Final = "release_key.policy_not_received"
 _LOCK_NAME: Final = "lock"
 
 
@@ -46,16 +54,34 @@ def read_memory(folder: Path) -> MachineMemory:
     return read_file(read_bytes(str(folder / MEMORY_NAME), MAX_DOCUMENT_BYTES), MachineMemory)
 
 
+def adopt_policy(signed: SignedPolicy, folder: Path) -> Policy:
+    """Verify a policy that the coordinator sent, and make it the oldest one that this machine accepts."""
+    with _taking_turns(folder):
+        known = read_memory(folder)
+        policy = open_policy(signed, known.trust.root)
+        require(known.trust.oldest_policy in (None, *policy.lineage), "policy.too_old")
+        trust = replace(known.trust, root=policy.root, oldest_policy=policy.digest)
+        _save_if_changed(known, replace(known, trust=trust), folder)
+    return policy
+
+
 def answer(question: MachineQuestion, folder: Path, key: PrivateKey, *, at: datetime) -> Answer:
+    """Answer the coordinator, whose question may also bring a new policy."""
+    signed = read_file(question.status, StatusFile).signed
+    adopt_policy(signed, folder)
     request = open_question(question, folder, key.public, at=at)
-    root = read_payload(read_file(question.status, StatusFile).signed.roots[-1].payload, Root)
+    root = read_payload(signed.roots[-1].payload, Root)
     return Answer(signatures=tuple(map(key.sign, messages_of(root.organisation, request, key.public))))
 
 
 def open_question(question: MachineQuestion, folder: Path, key: PublicKey, *, at: datetime) -> Request:
-    """Return a release that the key may sign: it verifies whole, with a fresh status that lists it."""
+    """Return a release that the key may sign.
+
+    The release must verify as a whole, with a fresh status file that lists it.  The status file must name
+    exactly the policy that this machine has adopted.
+    """
     with _taking_turns(folder):
-        trust, status = _learn(question.status, folder)
+        trust, status = _open_status(question.status, folder)
     strict = replace(
         trust, status_required=True, max_signed_age=MAX_STATUS_AGE, max_witnessed_age=MAX_STATUS_AGE
     )
@@ -65,19 +91,21 @@ def open_question(question: MachineQuestion, folder: Path, key: PublicKey, *, at
     return commit.ceremony.request
 
 
-def _learn(status_file: bytes, folder: Path) -> tuple[Trust, VerifiedStatus]:
-    """Return a status with every revocation ever seen; keep its news, even if nothing is signed."""
+def _open_status(status_file: bytes, folder: Path) -> tuple[Trust, VerifiedStatus]:
+    """Return the status with every revocation ever seen.  New ones are saved even if nothing is signed."""
     known = read_memory(folder)
     status = open_status(status_file, known.trust)
     require(known.trust.oldest_policy in (None, *status.policy.lineage), "policy.too_old")
+    require(status.policy.digest == known.trust.oldest_policy, POLICY_NOT_RECEIVED)
     revocations = status.revocations.union(known.revocations)
-    memory = MachineMemory(
-        trust=replace(known.trust, root=status.policy.root, oldest_policy=status.policy.digest),
-        revocations=tuple(sorted(revocations, key=lambda each: each.commit)),
-    )
+    in_order = tuple(sorted(revocations, key=lambda outcome: outcome.commit))
+    _save_if_changed(known, replace(known, revocations=in_order), folder)
+    return known.trust, replace(status, revocations=revocations)
+
+
+def _save_if_changed(known: MachineMemory, memory: MachineMemory, folder: Path) -> None:
     if memory != known:
         replace_file(str(folder / MEMORY_NAME), write_file(memory))
-    return memory.trust, replace(status, revocations=revocations)
 
 
 @contextmanager

@@ -10,12 +10,15 @@ from pathlib import Path
 from signal import SIGKILL
 from subprocess import PIPE, Popen, TimeoutExpired
 from tempfile import TemporaryFile
-from typing import Final
+from typing import Final, TypeVar
 
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.cli.settings import reading_settings
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
+from quorumseal.kernel.roots import SignedPolicy
+from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.encodings import Base64
+from quorumseal.proofs.strict_json.objects import Inline
 from quorumseal.refusal import Refusal
 from quorumseal.terminal.foreign_text import visible
 
@@ -44,10 +47,33 @@ class Answer(Document):
     """In the order of ``messages_of``."""
 
 
-def read_command(settings_file: Path, product: str) -> Sequence[str]:
-    """Read it for each question, so that a new key needs no restart."""
+class PolicyUpdate(Document):
+    """The active policy, which the coordinator sends in place of a question."""
+
+    TYPE = "https://quorumseal.dev/release-key-policy-update/v1"
+
+    signed: Inline[SignedPolicy]
+
+
+class PolicyUpdateAnswer(Document):
+    """The machine's answer to a ``PolicyUpdate``."""
+
+    TYPE = "https://quorumseal.dev/release-key-policy-update-answer/v1"
+
+    receipt: Envelope
+
+
+_Reply = TypeVar("_Reply", bound=Document)
+
+
+def read_commands(settings_file: Path) -> dict[str, Sequence[str]]:
+    """Read the commands each time they are needed, so that a new key needs no restart."""
     with reading_settings(settings_file, TABLE) as fields:
-        commands = {name: fields.texts(name) for name in fields.names()}
+        return {name: tuple(fields.texts(name)) for name in fields.names()}
+
+
+def read_command(settings_file: Path, product: str) -> Sequence[str]:
+    commands = read_commands(settings_file)
     if command := commands.get(product) or commands.get("command"):
         return command
     reason = f"The policy has a release key, but coordinator.toml has no command in [{TABLE}]"
@@ -55,8 +81,17 @@ def read_command(settings_file: Path, product: str) -> Sequence[str]:
 
 
 def ask(command: Sequence[str], question: MachineQuestion) -> Answer:
+    return _exchange(command, question, Answer)
+
+
+def send_policy(command: Sequence[str], update: PolicyUpdate) -> Envelope:
+    """Send a policy to a key's machine, and return its unverified receipt."""
+    return _exchange(command, update, PolicyUpdateAnswer).receipt
+
+
+def _exchange(command: Sequence[str], message: Document, reply: type[_Reply]) -> _Reply:
     try:
-        code, answer, said = _run(command, write_file(question))
+        code, answer, said = _run(command, write_file(message))
     except OSError as error:
         raise _failure(f"cannot be asked: {error.strerror}") from None
     except TimeoutExpired:
@@ -65,7 +100,7 @@ def ask(command: Sequence[str], question: MachineQuestion) -> Answer:
         words = " ".join(said[: 4 * _MAX_SAID_CHARS].decode(errors="replace").split()).removeprefix("✗ ")
         raise _failure(f"says: {visible(words, limit=_MAX_SAID_CHARS)}" if words else f"ends with {code}")
     try:
-        return read_file(answer.strip(), Answer)
+        return read_file(answer.strip(), reply)
     except Refusal:
         raise wrong_answer() from None
 

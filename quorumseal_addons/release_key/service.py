@@ -9,19 +9,22 @@ from quorumseal.refusal import Refusal
 from quorumseal.seams.deliveries import AGENDA
 from quorumseal.seams.outlets import OutletHost
 from quorumseal_addons.release_key import FOLDER
+from quorumseal_addons.release_key.policy_updates import PolicySender
 from quorumseal_addons.release_key.shares.keeper import Keeper
 
 _PAUSE_SECONDS: Final = 1.0
 
 
 def serve(host: OutletHost, stop: threading.Event) -> None:
-    keeper = Keeper(host)
+    keeper, policy_sender = Keeper(host), PolicySender(host)
     with keeper.running():  # a key in shares is made before any policy lists it
         while not _has_work(host):
             if stop.wait(_PAUSE_SECONDS):
                 return
         from quorumseal_addons.release_key.delivery import deliver
 
+        # A new policy must not wait for a backlog of releases, so it is sent from its own thread.
+        threading.Thread(target=policy_sender.follow, args=(stop,), name="policy sender", daemon=True).start()
         deliver(host, stop, keeper)
 
 

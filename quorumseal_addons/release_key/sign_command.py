@@ -3,12 +3,15 @@
 
 import sys
 from argparse import ArgumentParser, Namespace
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file, write_file
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
 from quorumseal.keys.sources import resolve_source, unlock_key
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.record.marks import Mark
@@ -17,18 +20,21 @@ from quorumseal.rules.images import images_in
 from quorumseal.terminal.foreign_text import as_name
 from quorumseal.terminal.screen import Screen
 from quorumseal_addons.release_key.copies.signing import sign_copies
-from quorumseal_addons.release_key.machine import KEY_NAME, answer
-from quorumseal_addons.release_key.questions import MachineQuestion
+from quorumseal_addons.release_key.machine import KEY_NAME, POLICY_NOT_RECEIVED, adopt_policy, answer
+from quorumseal_addons.release_key.policy_updates import sign_receipt
+from quorumseal_addons.release_key.questions import MachineQuestion, PolicyUpdate, PolicyUpdateAnswer
 
 ABOUT: Final = """\
 Sign a release with the release key, if its whole quorum has approved it and
 it still stands. This needs no network.
 
 The coordinator runs this, with a bundle and a status file on standard input.
-Neither is believed: both are verified by the root that the folder pins.
+Neither is believed: both are verified by the root that the folder pins. The
+coordinator also sends each new policy in this way.
 
 With --by, your script signs each approved file or image, as with jsign or
-rpmsign. Standard input and output are then tar archives:
+rpmsign. The caller cannot introduce a new root or policy. Standard input and
+output are then tar archives:
 
   tar -c widget@1.0.quorumseal.json status.json -C dist . |
     quorumseal release-key sign DIR --by ./sign | tar -x -C signed"""
@@ -36,6 +42,7 @@ rpmsign. Standard input and output are then tar archives:
 _WORDS: Final = {
     "root.not_pinned": "it is of another organisation",
     "policy.too_old": "this machine has seen a newer policy",
+    POLICY_NOT_RECEIVED: "status.json names a policy that the coordinator has not sent to this machine",
     "status.stale": "no witness has vouched for the log in the last two hours, by this machine's clock",
     "clock.behind": "this machine's clock is behind",
     "release.revoked": "it is revoked",
@@ -73,22 +80,44 @@ def key_source(folder: Path, named: str | None) -> str:
 
 
 def run(arguments: Namespace) -> int:
-    key = unlock_key(key_source(arguments.folder, arguments.key), arguments.passphrase_file)
+    unlock = partial(unlock_key, key_source(arguments.folder, arguments.key), arguments.passphrase_file)
+    if arguments.by is None:
+        sys.stdout.write(write_file(_answer_coordinator(arguments.folder, unlock)).decode() + "\n")
+        return Exit.DONE
+    key = unlock()
+    with _explaining("If the release stands, fetch it again: send its bundle, status.json, and the files."):
+        _sign_by(arguments.by, arguments.folder, key)
+    return Exit.DONE
+
+
+def _answer_coordinator(folder: Path, unlock: Callable[[], PrivateKey]) -> Document:
+    message = _read_message()
+    if isinstance(message, PolicyUpdate):
+        # The policy is stored first, so that it takes effect even while the key's token is unplugged.
+        with _explaining("Audit the log: the coordinator's policy must follow from this machine's."):
+            policy = adopt_policy(message.signed, folder)
+        return PolicyUpdateAnswer(receipt=sign_receipt(policy.digest, unlock()))
+    key = unlock()
+    if message is None:
+        reason = "The release key is ready, but standard input has no question of a coordinator"
+        next_step = "Name this command under [release_key] in coordinator.toml."
+        raise ExplainedError("usage.question", reason, next_step)
+    with _explaining("If the release stands, compare the clocks, and audit the log."):
+        return answer(message, folder, key, at=datetime.now(UTC))
+
+
+@contextmanager
+def _explaining(next_step: str) -> Iterator[None]:
+    """Turn a verifier's refusal into a message for the caller."""
     try:
-        if arguments.by is not None:
-            _sign_by(arguments.by, arguments.folder, key)
-        else:
-            signed = answer(_read_question(), arguments.folder, key, at=datetime.now(UTC))
-            sys.stdout.write(write_file(signed).decode() + "\n")
+        yield
     except ExplainedError:
         raise
     except Refusal as refusal:
-        reason = f"Nothing was signed: {_WORDS.get(refusal.code, 'the release does not verify')}"
-        next_step = "If the release stands, compare the clocks, and audit the log."
-        if arguments.by is not None:
-            next_step = "If the release stands, fetch it again: send its bundle, status.json, and the files."
+        reason = f"Nothing was signed: {_WORDS.get(refusal.code, 'what was sent does not verify')}"
+        if refusal.code == POLICY_NOT_RECEIVED:
+            next_step = "Ask the coordinator's operator to run quorumseal doctor, and then try again."
         raise ExplainedError(refusal.code, reason, next_step) from None
-    return Exit.DONE
 
 
 def _sign_by(script: Path, folder: Path, key: PrivateKey) -> None:
@@ -108,13 +137,11 @@ def _sign_by(script: Path, folder: Path, key: PrivateKey) -> None:
     screen.facts(("image", each.pinned) for each in images_in(request.artifacts))
 
 
-def _read_question() -> MachineQuestion:
+def _read_message() -> MachineQuestion | PolicyUpdate | None:
     """The clock is read afterwards: a caller could send slowly, until after a revocation."""
-    try:
-        return read_file(
-            b"" if sys.stdin.isatty() else sys.stdin.buffer.read(MAX_DOCUMENT_BYTES + 1), MachineQuestion
-        )
-    except Refusal:
-        reason = "The release key is ready, but standard input has no question of a coordinator"
-        next_step = "Name this command under [release_key] in coordinator.toml."
-        raise ExplainedError("usage.question", reason, next_step) from None
+    data = b"" if sys.stdin.isatty() else sys.stdin.buffer.read(MAX_DOCUMENT_BYTES + 1)
+    with suppress(Refusal):
+        return read_file(data, MachineQuestion)
+    with suppress(Refusal):
+        return read_file(data, PolicyUpdate)
+    return None

@@ -20,6 +20,7 @@ from signer_agent.agent import Agent
 from signer_agent.home.home import Home
 from signer_agent.replica.troubles import damaged, explain
 from signer_agent.replica.witness import find_witness_name
+from signer_agent.signing import release_keys
 
 
 def examine(folder: Path) -> Iterator[Diagnosis]:
@@ -29,7 +30,13 @@ def examine(folder: Path) -> Iterator[Diagnosis]:
         for part in _examine_files, _examine_coordinator, _examine_key_sources:
             yield from _try(part, agent)
         if agent.replica.state is not None:
-            for part in _examine_journal, _examine_listing, _examine_witness, _examine_policy:
+            for part in (
+                _examine_journal,
+                _examine_listing,
+                _examine_witness,
+                _examine_policy,
+                _examine_release_keys,
+            ):
                 yield from _try(part, agent)
 
 
@@ -116,3 +123,8 @@ def _examine_policy(agent: Agent) -> Iterator[Diagnosis]:
         yield warning(f"The policy expires on {day_text(state.policy.expires)}", "Renew it", renew)
     else:
         yield fine(f"The policy lasts until {day_text(state.policy.expires)}")
+
+
+def _examine_release_keys(agent: Agent) -> Iterator[Diagnosis]:
+    for key in release_keys.fetch_outdated_release_keys(agent):
+        yield warning(release_keys.outdated_key_warning(key), release_keys.NEXT_STEP)

@@ -18,7 +18,7 @@ import yaml
 import quorumseal
 from quorumseal.cli.main import main
 from quorumseal.kernel.documents import read_file, write_file
-from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.kernel.policy import ReleaseKey, Root
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.verifier import Bundle
@@ -32,9 +32,9 @@ from quorumseal_addons.release_key.copies.statement import write_statement
 from quorumseal_addons.release_key.machine import begin_memory, open_question
 from quorumseal_addons.release_key.questions import MachineQuestion
 from tests.release_key.keeper import IMAGE, RULES, listing
-from tests.stage.documents import MINUTE, names, revoked_keys, subject
+from tests.stage.documents import MINUTE, names, need, revoked_keys, signer, subject
 from tests.stage.keys import secret
-from tests.stage.office import Office
+from tests.stage.office import POLICY, ROOT, Office
 from tests.stage.served import now
 from tests.stage.team import Answer
 
@@ -67,9 +67,13 @@ class Site:
     def __init__(self, capture: pytest.CaptureFixture[str]) -> None:
         self.capture, self.key = capture, secret("release")
         self.office = Office(at=now() - 60 * MINUTE, release_keys=listing(), rules=RULES)
-        begin_memory(Path(), self.office.trust)
+        self.pin_active_policy()
         Path("trust.json").write_bytes(write_file(self.office.trust))
         self.write_script(SIGNS)
+
+    def pin_active_policy(self) -> None:
+        """Put the machine in the state that it has after the coordinator has sent the policy."""
+        begin_memory(Path(), replace(self.office.trust, oldest_policy=self.office.state.policy.digest))
 
     def write_script(self, body: str) -> None:
         Path("sign").write_text(f'#!/bin/sh\necho "$1" >>started\n{body}\n')
@@ -79,6 +83,7 @@ class Site:
         key = create_key_file("release.key", None).public
         self.office.change(release_keys=(ReleaseKey(key=Key.of(key), products=names("widget")),))
         self.office.look()
+        self.pin_active_policy()
         return key
 
     def release(self, **changes: Any) -> Request:
@@ -269,6 +274,23 @@ def test_a_pipeline_alone_can_hide_a_revocation_but_only_for_two_hours(site: Sit
     site.office.release(action="revoke", artifacts=())
     assert site.refuse(given, lambda: now() + 90 * MINUTE).code == "status.stale"
     assert site.sign(given)["widget.exe"] == b"MZ+signed"  # docs/limits.md
+
+
+@pytest.mark.parametrize("new_root", [None, replace(ROOT, quorum=(need("root", 1),))], ids=["policy", "root"])
+def test_the_pipeline_cannot_introduce_a_policy_or_a_root(site: Site, new_root: Root | None) -> None:
+    """Two removed founders use their old root keys before the machine has heard of their removal."""
+    forgers = Office(at=site.office.now, release_keys=listing(), rules=RULES)
+    accomplices = (signer("mallory", "engineering"), signer("trudy", "security"))
+    forgers.change("alice bob", new_root, signers=(*POLICY.signers, *accomplices))
+    forged = forgers.release(by="mallory trudy", artifacts=(subject("widget.exe", b"MZ forged"),))
+    documents = [(BUNDLE, forgers.bundle(forged)), ("status.json", forgers.status_file())]
+    memory = Path("memory.json").read_bytes()
+
+    refusal = site.refuse(tar_of([*documents, ("widget.exe", b"MZ forged")]))
+
+    assert refusal.code == "release_key.policy_not_received"
+    assert Path("memory.json").read_bytes() == memory
+    assert site.sign(site.pack(site.release()))["widget.exe"] == b"MZ+signed"
 
 
 def test_a_caller_gains_no_time_by_sending_slowly(site: Site) -> None:

@@ -1,20 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
 """From one command to a consumer's gpg, and to the withdrawal, with real processes (D5)."""
 
+import json
 import shutil
 import subprocess
 
 import pytest
 
+from quorumseal.kernel.documents import read_file
+from quorumseal.kernel.status import StatusFile
+from quorumseal.proofs.strict_json.values import digest_of
 from tests.stage.desk import eventually
 from tests.stage.team import OPERATOR, Team
 
 
-@pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("gpgv"), reason="stock tools, for want of gpgv")
-def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_signatures(
-    team: Team,
-) -> None:
+def set_up_release_key(team: Team) -> tuple[list[str], list[str]]:
+    """Follow the instructions of ``release-key create``, and return its two sets of consumer commands."""
     team.found(options="--publish-to web")
     team.give("keeper", team.machine("consumer") / "trust.json")
     shown = team.run("keeper", "release-key create --product widget --trust trust.json").out
@@ -25,6 +26,15 @@ def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_
     (team.machine("alice") / "policy.toml").write_text("\n".join([present, *policy[-3:]]))
     team.run("alice", "policy edit policy.toml --yes")
     assert "signs widget for other tools" in team.sign_proposal("bob").text
+    return checks, compare
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("gpgv"), reason="stock tools, for want of gpgv")
+def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_signatures(
+    team: Team,
+) -> None:
+    checks, compare = set_up_release_key(team)
 
     team.release("1.0")
     downloads, published = team.machine("consumer"), team.machine(OPERATOR) / "web" / "widget@1.0.signatures"
@@ -40,3 +50,34 @@ def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_
     team.run("alice", "revoke widget@1.0 --why Backdoor. --yes")
     team.run("bob", "approve widget@1.0 --yes")
     eventually(lambda: not published.exists())
+
+
+@pytest.mark.slow
+def test_a_new_policy_reaches_the_machine_without_a_release_and_members_are_warned_until_it_has(
+    team: Team,
+) -> None:
+    set_up_release_key(team)
+    folder = team.machine("keeper") / "quorumseal-release-key"
+    warning = "has not confirmed the active policy"
+
+    def renew_policy() -> str:
+        team.run("alice", "policy edit --renew --yes")
+        return team.sign_proposal("bob").text
+
+    def machine_has_active_policy() -> bool:
+        remembered = json.loads((folder / "memory.json").read_text())["trust"].get("oldest_policy")
+        status = read_file((team.machine("bob") / ".quorumseal" / "status.json").read_bytes(), StatusFile)
+        return bool(remembered == digest_of(status.signed.policy.payload))
+
+    assert warning not in renew_policy()
+    assert machine_has_active_policy()
+    assert warning not in team.run("carol", "doctor").text
+
+    unreachable = folder.rename(folder.with_name("unreachable"))
+    assert warning in renew_policy()
+    assert warning in team.run("carol", "doctor").text
+    assert warning in team.run(OPERATOR, "doctor", ends=None).text
+
+    unreachable.rename(folder)
+    eventually(machine_has_active_policy)
+    eventually(lambda: warning not in team.run("carol", "doctor").text)

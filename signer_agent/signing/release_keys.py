@@ -1,0 +1,30 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Checks that the machines that hold release keys have received the active policy."""
+
+from typing import Final
+
+from quorumseal.cli.table import PARTS, import_part
+from quorumseal.governance.words import fingerprint
+from quorumseal.kernel.signers import Key
+from signer_agent.agent import Agent
+
+NEXT_STEP: Final = "Ask the coordinator's operator to run quorumseal doctor, which shows the cause."
+_PART: Final = "policy receipt checker"
+_WAIT_SECONDS: Final = 15.0
+
+
+def fetch_outdated_release_keys(agent: Agent) -> list[str]:
+    """Return the fingerprints of release keys whose machines have not confirmed the active policy."""
+    if not agent.state.policy.release_keys or agent.is_air_gapped or _PART not in PARTS:
+        return []
+    keys: list[Key] = import_part(_PART).fetch_unconfirmed_keys(
+        agent.link.call_add_on, agent.state, wait_seconds=_WAIT_SECONDS
+    )
+    return [fingerprint(key) for key in keys]
+
+
+def outdated_key_warning(key_fingerprint: str) -> str:
+    return (
+        f"The machine that holds the release key {key_fingerprint} has not confirmed the active policy. "
+        "Until it does, it may still trust people and keys that have been removed"
+    )

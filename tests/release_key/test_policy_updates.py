@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The release key's machine verifies each new policy, and agents verify its receipt."""
+
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from quorumseal.kernel.roots import SignedPolicy
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.refusal import Refusal
+from quorumseal.rules.policies import load_policy
+from quorumseal.value import replace
+from quorumseal_addons.release_key.machine import MEMORY_NAME, adopt_policy
+from quorumseal_addons.release_key.policy_updates import Receipts, fetch_unconfirmed_keys, sign_receipt
+from tests.release_key.keeper import RULES, Keeper, listing
+from tests.stage.documents import signer
+from tests.stage.keys import key, secret
+from tests.stage.office import POLICY, ROOT, Office
+from tests.stage.served import refusal_of
+
+ROOT_WITHOUT_FOUNDERS = replace(
+    ROOT, signers=tuple(signer(name, "root") for name in ("carol", "dan", "rita"))
+)
+
+
+def signed_policy(office: Office) -> SignedPolicy:
+    return load_policy(office.store, office.state.policy.digest).signed
+
+
+def test_after_a_new_root_the_former_root_members_can_no_longer_change_the_machines_policy(
+    tmp_path: Path,
+) -> None:
+    keeper, forgers = Keeper(tmp_path), Office(release_keys=listing(), rules=RULES)
+    keeper.office.change("alice bob carol dan", ROOT_WITHOUT_FOUNDERS)
+    assert adopt_policy(signed_policy(keeper.office), tmp_path) == keeper.office.state.policy
+    memory = (tmp_path / MEMORY_NAME).read_bytes()
+
+    forgers.change(signers=(*POLICY.signers, signer("mallory", "engineering")))
+
+    assert refusal_of(adopt_policy, signed_policy(forgers), tmp_path).code == "root.not_pinned"
+    assert (tmp_path / MEMORY_NAME).read_bytes() == memory
+
+
+def test_the_machine_refuses_an_older_policy_and_one_without_the_roots_quorum(tmp_path: Path) -> None:
+    keeper = Keeper(tmp_path)
+    older = signed_policy(keeper.office)
+    keeper.office.change()
+    newer = signed_policy(keeper.office)
+    partly_signed = replace(newer, policy=replace(newer.policy, signatures=newer.policy.signatures[:1]))
+    assert refusal_of(adopt_policy, partly_signed, tmp_path).code == "root.quorum"
+    adopt_policy(newer, tmp_path)
+    assert refusal_of(adopt_policy, older, tmp_path).code == "policy.too_old"
+
+
+def answering(receipt: Envelope, *, is_sending: bool = False) -> Callable[[str, bytes], bytes]:
+    return lambda *_: canonical_json(Receipts(receipts=(receipt,), is_sending=is_sending).to_json())
+
+
+def refusing(*_: object) -> bytes:
+    raise Refusal("add_on.unknown")
+
+
+@pytest.mark.parametrize("answer", ["older policy", "another key", "sends forever", "garbage", "refusal"])
+def test_a_hostile_coordinator_cannot_claim_that_the_machine_has_the_policy(answer: str) -> None:
+    office = Office(release_keys=listing())
+    older = sign_receipt(office.state.policy.digest, secret("release"))
+    office.change()
+    active = office.state.policy.digest
+    calls: dict[str, Callable[[str, bytes], bytes]] = {
+        "older policy": answering(older),
+        "another key": answering(sign_receipt(active, secret("log"))),
+        "sends forever": answering(older, is_sending=True),
+        "garbage": lambda *_: b"{}",
+        "refusal": refusing,
+    }
+    assert fetch_unconfirmed_keys(calls[answer], office.state, wait_seconds=0) == [key("release")]
+    honest = answering(sign_receipt(active, secret("release")))
+    assert fetch_unconfirmed_keys(honest, office.state, wait_seconds=0) == []
