@@ -25,8 +25,8 @@ from quorumseal.terminal.screen import Screen, print_json
 
 ABOUT: Final = """\
 Release a file of yours as a team of three would. You play alice, who asks, and
-bob and carol, who approve. Without a terminal, or with --yes, the demo plays all
-three by itself. It ends by verifying the file. Nothing leaves this machine.
+bob and carol, who approve. Without a terminal, or with --yes, the demo plays
+all three. It ends by verifying the file. Nothing leaves this machine.
 
 You hold every key, so it is a drill, which verify refuses unless you allow it.
 The keys are deleted at the end; the bundle stays in a temporary folder."""

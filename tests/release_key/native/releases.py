@@ -9,7 +9,9 @@ from quorumseal.governance.plan import plan_of
 from quorumseal.governance.policy_file import read_plan
 from quorumseal.kernel.documents import Subject, read_file, write_file
 from quorumseal.kernel.verifier import Bundle
+from quorumseal.rules.policies import load_policy
 from quorumseal.value import replace
+from quorumseal_addons.release_key.machine import adopt_policy
 from tests.release_key.keeper import RULES
 from tests.release_key.native.workshop import Workshop
 from tests.stage.documents import MINUTE, subject
@@ -32,6 +34,8 @@ class Releases:
         made = workshop.run("quorumseal release-key create --product widget --trust trust.json --json").json
         listed = read_plan(_PLAN + made["release_key"]["policy"]).release_keys
         self.office = Office(at=now() - 60 * MINUTE, release_keys=listed, rules=RULES)
+        signed_policy = load_policy(self.office.store, self.office.state.policy.digest).signed
+        adopt_policy(signed_policy, self.folder / "quorumseal-release-key")  # The coordinator would send it.
         dist = self.folder / "dist"
         self.files = sorted(each.relative_to(dist).as_posix() for each in dist.rglob("*") if each.is_file())
         built = [subject(name, (dist / name).read_bytes()) for name in self.files]

@@ -13,7 +13,7 @@ from tests.conftest import DEEP
 from tests.release_key.native.formats import FORMATS, windows_program
 from tests.release_key.native.services import REGISTRY, serving
 from tests.release_key.native.workshop import EXAMPLE, Workshop, open_workshop
-from tests.stage.team import Team, gather
+from tests.stage.team import OPERATOR, Team, gather
 
 PAGES = EXAMPLE.parents[1] / "manuals/shipping"
 BUILDS = {each.name: each.build for each in FORMATS}
@@ -57,7 +57,14 @@ class Reader:
                     self._variables + line + _MORE.get(" ".join(line.split()[:2]), "")
                 ).out
                 if "release-key create" in line:
-                    (self.folder / "copied").write_text("\n".join(shown.split("\n\n")[2].splitlines()[-3:]))
+                    self._hand_out(shown)
+
+    def _hand_out(self, instructions: str) -> None:
+        """Add the operator's lines to the settings, and keep the root's lines for ``policy edit``."""
+        _, settings, policy, *_ = (part.splitlines() for part in instructions.split("\n\n"))
+        with (self.team.machine(OPERATOR) / "quorumseal-coordinator/coordinator.toml").open("a") as file:
+            file.write("\n".join(["", *settings[-2:]]))
+        (self.folder / "copied").write_text("\n".join(policy[-3:]))
 
     def _release(self, line: str) -> None:
         """A first program brings warnings, and an rpm an alarm; the screen says how to go on."""
