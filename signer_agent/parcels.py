@@ -11,7 +11,7 @@ from quorumseal.kernel.statements import Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.notes import attachments_of, request_notes
+from quorumseal.rules.notes import attachments_of, request_notes, require_readable
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.statements import read_statement
 from quorumseal.rules.step import has_arrived
@@ -64,7 +64,7 @@ def _named_texts(replica: Replica) -> Iterator[str]:
                 with suppress(Refusal):  # a note may hold anything
                     statement = read_statement(read_body(entry, Envelope).payload)
                     if isinstance(statement, Request):
-                        yield from filter(None, [request_notes(statement).reason])
+                        yield from filter(None, [require_readable(request_notes(statement)).reason])
                     else:
                         yield from attachments_of(statement)
 

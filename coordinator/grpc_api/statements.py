@@ -11,7 +11,7 @@ from coordinator.writer.writer import Batch
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.refusal import require
 from quorumseal.rules.attachments import Attachment, check_attachments
-from quorumseal.rules.notes import Block, attachments_of
+from quorumseal.rules.notes import Block, Unreadable, attachments_of, statement_notes
 
 MAX_ATTACHMENTS: Final = 64
 _ALWAYS_TAKEN_BYTES: Final = 64 << 10
@@ -30,7 +30,9 @@ def take_statement(
     if step.state is before:
         return  # it stood there already, and what was erased since stays erased
     check_attachments(statement, [*attachments.values()])
-    require(attachments_of(statement) <= attachments.keys(), "attachment.missing")
+    # Only a rejection or a block gets here with unreadable notes, whose digests may not all be attachments.
+    if not isinstance(statement_notes(statement), Unreadable):
+        require(attachments_of(statement) <= attachments.keys(), "attachment.missing")
     size = sum(len(each.data) for each in attachments.values())
     _charge(batch.transaction, statement.signer, size, daily_bytes, at=step.at)
     for each in attachments.values():

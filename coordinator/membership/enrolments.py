@@ -11,6 +11,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.refusal import Refusal, require
 from quorumseal.rules.blocks import standing_votes
 from quorumseal.rules.proposals import Enrolment
+from quorumseal.rules.terms import agent_keys_of
 from quorumseal.value import replace
 
 _FORGOTTEN_AFTER: Final = timedelta(days=30)
@@ -98,7 +99,7 @@ def _owners_of_keys(roll: Roll, *, but: str | None) -> dict[str, tuple[str, str]
     if (state := roll.state) is not None:
         owners |= {key.id: ("", "serves") for key in state.policy.keys}
         owners |= {key.id: ("", "is revoked") for key in state.policy.revoked_keys}
-        owners |= {each.key.id: (each.name, "calls") for each in state.terms.agents}
+        owners |= {each.key.id: (each.name, "calls") for each in agent_keys_of(state.policy)}
         for signer in (*state.root.signers, *state.policy.signers):
             owners |= {key.id: (signer.name, "signs") for key in signer.keys}
     return owners

@@ -25,6 +25,7 @@ from quorumseal.cli.diagnoses import Diagnosis, fine, refused, warning, wrong
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.governance.advice import RENEWAL_NOTICE
 from quorumseal.keys.sources import SSH_AGENT
+from quorumseal.rules.notes import Unreadable
 from quorumseal.rules.proposals import awaited_signers
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.foreign_text import as_word, visible
@@ -114,7 +115,10 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         return
     yield fine(f"The log of {settings.organisation} has {count_text(state.size, 'entry', 'entries')}")
     yield _judge_policy(state, at)
-    if state.terms.jobs:
+    if isinstance(state.terms, Unreadable):
+        says = "This version cannot read the policy's settings, so it accepts no releases or policy changes"
+        yield wrong(says, "Upgrade Quorumseal on this machine")
+    elif state.terms.jobs:
         yield fine(f"Jobs ask with --as-job {address_for_jobs(settings)}")
     for proposal in (each for each in pending.proposals if each.policy.log.key != state.policy.log.key):
         awaited = names_text(awaited_signers(proposal, state), "or")

@@ -38,6 +38,7 @@ from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.governance.words import fingerprint, root_text
 from quorumseal.kernel.signers import Key
 from quorumseal.record.marks import Mark
+from quorumseal.rules.terms import agent_keys_of
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.times import time_text
@@ -176,7 +177,7 @@ def _report_restored(settings: CoordinatorSettings, restored: Restored, *, as_js
 
 def _report_new_log(settings: CoordinatorSettings, restored: Restored, *, as_json: bool) -> None:
     state, key = restored.require_state(), fingerprint(settings.public_log_keys()[-1])
-    lines = direct_members(settings, (each.name for each in state.terms.agents))
+    lines = direct_members(settings, (each.name for each in agent_keys_of(state.policy)))
     if as_json:
         invitations = {name: str(each) for name, each in lines.items()}
         print_json({**_restored_json(restored), "proposed": key, "invitations": invitations})

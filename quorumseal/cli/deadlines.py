@@ -10,6 +10,7 @@ from quorumseal.kernel.policy import Rule
 from quorumseal.kernel.statements import MAX_OPEN_TIME
 from quorumseal.refusal import FormatError
 from quorumseal.rules.calendar import Span, add_span, read_span
+from quorumseal.rules.notes import Unreadable, require_readable
 from quorumseal.rules.terms import Terms
 
 MIN_ROOM: Final = timedelta(days=7)
@@ -21,16 +22,20 @@ def add_deadline_option(parser: ArgumentParser, about: str, *, required: bool = 
     parser.add_argument("--deadline", type=_read_span, required=required, metavar="TIME", help=about)
 
 
-def end_of(span: Span, start: datetime, terms: Terms) -> datetime:
-    zone = UTC if isinstance(span, timedelta) else _load_zone(terms.calendar.zone)
-    return add_span(start, span, terms.calendar, zone)
+def end_of(span: Span, start: datetime, terms: Terms | Unreadable) -> datetime:
+    if isinstance(span, timedelta):
+        return start.astimezone(UTC) + span
+    calendar = require_readable(terms).calendar
+    return add_span(start, span, calendar, _load_zone(calendar.zone))
 
 
 def plan_times(
-    span: Span | None, rule: Rule | None, terms: Terms, *, at: datetime
+    span: Span | None, rule: Rule | None, terms: Terms | Unreadable, *, at: datetime
 ) -> tuple[datetime, datetime]:
     """Return the deadline and the expiry.  Only the expiry binds a dishonest coordinator, so it is near."""
     latest = at + (rule.lasts if rule and rule.lasts else MAX_OPEN_TIME)
+    if isinstance(terms, Unreadable):  # Only a hold is admitted then, and its rule limits how long it lasts.
+        return latest if span is None else end_of(span, at, terms), latest
     deadline = min(end_of(terms.deadline, at, terms), latest) if span is None else end_of(span, at, terms)
     room = min(terms.max_extensions + 1, MAX_OPEN_TIME.days) * max(deadline - at, MIN_ROOM)
     return deadline, min(deadline + room, latest)

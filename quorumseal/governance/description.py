@@ -4,7 +4,6 @@
 from collections.abc import Iterator, Set
 from typing import Final, TypeAlias
 
-from quorumseal.governance.drafts import keyring_of
 from quorumseal.governance.holders import holders_text
 from quorumseal.governance.memory import Owners
 from quorumseal.governance.plan import EVERYONE, witness_owner
@@ -24,7 +23,8 @@ from quorumseal.governance.words import (
 )
 from quorumseal.kernel.policy import Action, Policy, Root
 from quorumseal.kernel.signers import Key, Signer
-from quorumseal.rules.terms import Terms, terms_of
+from quorumseal.rules.notes import Unreadable
+from quorumseal.rules.terms import Terms, agent_keys_of, terms_of
 from quorumseal.terminal.times import duration_text
 from quorumseal.terminal.words import count_text
 
@@ -43,6 +43,8 @@ _WITNESSING: Final = (
 
 def describe(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line]:
     """Leave out only the expiry, for the caller's headline, and people's keys, which each checks alone."""
+    terms = terms_of(policy)
+    holders = None if isinstance(terms, Unreadable) else terms.holders
     witnesses = [witness_owner(each.name) for each in policy.log.witnesses]
     return [
         ("people", ", ".join(_signer_text(each) for each in policy.signers if not each.machine)),
@@ -52,9 +54,9 @@ def describe(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line
             if each.machine
         ),
         *_rules(policy),
-        *_terms(terms_of(policy)),
+        *_terms(terms),
         *(("release key", release_key_text(each.key, each.products)) for each in policy.release_keys),
-        *([("holders", holders_text(holders))] if (holders := terms_of(policy).holders) else []),
+        *([("holders", holders_text(holders))] if holders else []),
         ("witnesses", f"{some_of(policy.log.threshold, witnesses)} {_WITNESSING}"),
         ("root", f"{root_text(root)} can change everything"),
     ]
@@ -66,7 +68,7 @@ def list_keys(policy: Policy, blocked: Set[str], owners: Owners) -> list[Line]:
 
     return [
         *((each.name, text_of(key)) for each in policy.signers for key in each.keys),
-        *((f"{each.name}'s agent", text_of(each.key)) for each in terms_of(policy).agents),
+        *((f"{each.name}'s agent", text_of(each.key)) for each in agent_keys_of(policy)),
         ("the log", f"{key_text(policy.log.key)}, for {policy.log.origin}"),
         *(("revoked", former_key_text(each.id, owners)) for each in policy.revoked_keys),
     ]
@@ -80,7 +82,8 @@ def _signer_text(signer: Signer) -> str:
 
 def _machine_text(machine: Signer, policy: Policy) -> str:
     """Nobody calls a machine to compare the code, so its key and that of its agent are shown."""
-    return " ".join([_signer_text(machine), *map(key_text, keyring_of(policy).keys_of(machine.name))])
+    agents = (agent.key for agent in agent_keys_of(policy) if agent.name == machine.name)
+    return " ".join([_signer_text(machine), *map(key_text, (*machine.keys, *agents))])
 
 
 def _rules(policy: Policy) -> Iterator[Line]:
@@ -93,7 +96,10 @@ def _rules(policy: Policy) -> Iterator[Line]:
         )
 
 
-def _terms(terms: Terms) -> Iterator[Line]:
+def _terms(terms: Terms | Unreadable) -> Iterator[Line]:
+    if isinstance(terms, Unreadable):
+        yield "settings", "This version cannot read them. Upgrade Quorumseal to see the whole policy."
+        return
     extensions = count_text(terms.max_extensions, "extension")
     yield "deadline", f"{span_text(terms.deadline)} ({calendar_text(terms.calendar)}); {extensions}"
     if terms.turns:

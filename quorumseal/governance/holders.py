@@ -12,7 +12,7 @@ from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import load_key
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.refusal import BadSignatureError
-from quorumseal.rules.terms import AgentKey, KeyHolders, terms_of
+from quorumseal.rules.terms import AgentKey, KeyHolders, agent_keys_of, require_terms
 
 
 def confirmation_text(
@@ -25,7 +25,7 @@ def confirmation_text(
 
 def agents_of(names: Iterable[str], policy: Policy) -> tuple[AgentKey, ...]:
     """Return the agents of those signers who have one, by name."""
-    agents = {each.name: each for each in terms_of(policy).agents}
+    agents = {each.name: each for each in agent_keys_of(policy)}
     return tuple(agents[name] for name in sorted(agents.keys() & names))
 
 
@@ -40,7 +40,7 @@ def holders_text(holders: KeyHolders | None) -> str:
 
 def check_holders(organisation: str, present: Policy, policy: Policy) -> None:
     """Refuse a key that its proposer could have whole, and holders who could sign for others."""
-    was, holders = terms_of(present).holders, terms_of(policy).holders
+    was, holders = require_terms(present).holders, require_terms(policy).holders
     if holders is None:
         return
     check_needed(holders.names, holders.needed, policy)
@@ -60,7 +60,7 @@ def check_holders(organisation: str, present: Policy, policy: Policy) -> None:
 
 def check_needed(names: frozenset[str], needed: int, policy: Policy) -> None:
     """The key stands for a whole quorum.  So no role of several is enough, nor are those who use a page."""
-    if machines := names & terms_of(policy).job_machines:
+    if machines := names & require_terms(policy).job_machines:
         raise mistake(f"{min(machines)} can hold no share: the coordinator has its keys")
     holders = [each for each in policy.signers if each.name in names]
     releases = rules_for(Action.RELEASE, policy.rules)
@@ -76,7 +76,7 @@ def check_needed(names: frozenset[str], needed: int, policy: Policy) -> None:
 def warn_of_holders(earlier: Sequence[Policy], policy: Policy) -> Iterator[str]:
     """Yield what is wrong with the holders of the next policy, if they change."""
     present = earlier[-1]
-    was, holders = terms_of(present).holders, terms_of(policy).holders
+    was, holders = require_terms(present).holders, require_terms(policy).holders
     if holders is None or (was == holders and not find_new_agents(present, policy)):
         return
     if len(holders.one_administrator) >= holders.needed:
@@ -87,7 +87,7 @@ def warn_of_holders(earlier: Sequence[Policy], policy: Policy) -> Iterator[str]:
     if was is None or was.key != holders.key:
         return
     departed, least = find_old_shares([*earlier, policy], holders.key)
-    staying = {*agents_of(was.names, present)} & {*terms_of(policy).agents}
+    staying = {*agents_of(was.names, present)} & {*agent_keys_of(policy)}
     if len(staying) < was.needed or len(holders.names) < holders.needed:
         yield "Too few agents with a share would stay, so the release key signs nothing any more"
     elif len(departed) >= least:
@@ -107,14 +107,14 @@ def find_old_shares(policies: Sequence[Policy], key: str) -> tuple[tuple[str, ..
 
     A holder with a new agent is among them, as the old machine may be in other hands.
     """
-    uses = [(held, each) for each in policies if (held := terms_of(each).holders) and held.key == key]
+    uses = [(held, each) for each in policies if (held := require_terms(each).holders) and held.key == key]
     agents = [_holding_agents(each) for _, each in uses]
     departed = frozenset[AgentKey]().union(*agents) - agents[-1]
     return tuple(sorted(each.name for each in departed)), min(held.needed for held, _ in uses)
 
 
 def _holding_agents(policy: Policy) -> frozenset[AgentKey]:
-    holders = terms_of(policy).holders
+    holders = require_terms(policy).holders
     return frozenset(agents_of(holders.names if holders else (), policy))
 
 

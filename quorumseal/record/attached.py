@@ -5,13 +5,13 @@ from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from typing import Final
 
-from quorumseal.kernel.statements import Approval, Decision
+from quorumseal.kernel.statements import Approval, Decision, Request
 from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, as_others_read_it, read_findings
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.cases import Case
-from quorumseal.rules.notes import DecisionNotes, Report, decision_notes, request_notes
+from quorumseal.rules.notes import DecisionNotes, Report, Unreadable, decision_notes, request_notes
 
 MAX_TEXT_CHARS: Final = 4000
 _MAX_REMEMBERED_BYTES: Final = 8 << 10
@@ -21,6 +21,7 @@ MISSING_FINDINGS: Final = Finding(
 NOT_FOUND_BY_ALL: Final = frozenset({"files-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"})
 """Warnings about one machine, or about what came after an approval."""
 MISSING_TEXT: Final = "(a text is signed here, but missing)"
+UNREADABLE_TEXT: Final = "(this version cannot read the signed notes; upgrade Quorumseal)"
 
 
 class Attached:
@@ -29,12 +30,17 @@ class Attached:
     def __init__(self, attachments: Mapping[str, Attachment]) -> None:
         self._attachments = attachments
         self._findings: dict[str, tuple[Finding, ...]] = {}
-        self._notes: dict[str, DecisionNotes] = {}
+        self._notes: dict[str, DecisionNotes | Unreadable] = {}
 
-    def notes(self, decision: Decision) -> DecisionNotes:
+    def notes(self, decision: Decision) -> DecisionNotes | Unreadable:
         if decision.digest not in self._notes:
             self._notes[decision.digest] = decision_notes(decision)
         return self._notes[decision.digest]
+
+    def reason(self, statement: Request | Decision) -> str | None:
+        """Return the text that a signer attached to a request or a decision."""
+        notes = request_notes(statement) if isinstance(statement, Request) else self.notes(statement)
+        return UNREADABLE_TEXT if isinstance(notes, Unreadable) else self.text(notes.reason)
 
     def text(self, digest: str | None) -> str | None:
         if digest is None:
@@ -57,7 +63,10 @@ class Attached:
         return tuple(dict.fromkeys(each.code for each in found if each.is_warning))
 
     def _findings_of(self, decision: Decision) -> tuple[Finding, ...]:
-        digest = self.notes(decision).findings
+        notes = self.notes(decision)
+        if isinstance(notes, Unreadable):
+            return (MISSING_FINDINGS,)
+        digest = notes.findings
         if digest is None and not isinstance(decision, Approval):
             return ()  # a no needs no look at the files
         return self.read_findings(digest)
@@ -85,8 +94,10 @@ _read_remembered: Final = lru_cache(maxsize=1024)(_read_as_others)
 
 def shown_digests(case: Case) -> Iterator[str | None]:
     """Yield what a record reads of a case."""
-    yield request_notes(case.request).reason
+    if not isinstance(case.notes, Unreadable):
+        yield case.notes.reason
     for each in case.ceremony.decisions:
         notes = decision_notes(each.decision)
-        yield from (notes.findings, notes.reason)
+        if not isinstance(notes, Unreadable):
+            yield from (notes.findings, notes.reason)
     yield from (each.text for each in case.declarations(Report))

@@ -16,7 +16,7 @@ from quorumseal.record.timeline import Event, events_of
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.cases import Case, Ending
 from quorumseal.rules.history import History
-from quorumseal.rules.notes import Report, request_notes
+from quorumseal.rules.notes import Report, Unreadable
 from quorumseal.rules.standing import Condition, Standing, standing_of
 from quorumseal.rules.state import LogState
 from quorumseal.rules.turns import who_could_veto
@@ -140,7 +140,7 @@ def make_record(
     case, standing = by_digest[main.digest], standings.get(main.digest)
     verdict = _judge(main, case, standing, at)
     events = (event for each in requests for event in events_of(by_digest[each.digest], each.kind, attached))
-    evidence = request_notes(case.request).evidence
+    evidence = () if isinstance(case.notes, Unreadable) else case.notes.evidence
     return Record(
         product=case.request.product,
         version=case.request.version,
@@ -218,7 +218,7 @@ def _steps_of_open(
     requests: Iterable[RequestRecord], cases: Mapping[str, Case], state: LogState
 ) -> Iterator[NextStep]:
     for request in requests:
-        if request.commits_at is not None:
+        if request.commits_at is not None or request.is_in_veto_window:
             holders = who_could_veto(cases[request.digest].ceremony, state.blocked)
             yield NextStep(who=holders, do=Task.VETO, request=request.digest)
         elif request.awaits:

@@ -15,7 +15,6 @@ from quorumseal.record.findings import Finding, arrange_findings
 from quorumseal.rules.cases import Case, Ending
 from quorumseal.rules.endings import commits_at, find_ending, last_chance
 from quorumseal.rules.history import History
-from quorumseal.rules.notes import request_notes
 from quorumseal.rules.state import LogState
 from quorumseal.rules.turns import tally_of, whose_turn
 from quorumseal.value import Value, field
@@ -96,6 +95,11 @@ class RequestRecord(Value):
     def awaits(self) -> tuple[str, ...]:
         return tuple(sorted({name for role in self.seats for name in role.awaits}))
 
+    @property
+    def is_in_veto_window(self) -> bool:
+        """Whether only a veto can stop it. Under unreadable settings, ``commits_at`` is unknown."""
+        return self.is_open and self.action is Action.BREAK_GLASS and not self.missing
+
     def as_found(self, shared: SharedFinding) -> SharedFinding:
         """A phone looks into no file: it signs that it was shown what others found."""
         phones = {each.who for role in self.seats for each in role.signed if each.by_passkey}
@@ -138,7 +142,7 @@ def record_requests(
             ratifies=broken_glass and request.action is Action.RELEASE,
             requester=request.on_behalf_of or request.signer,
             by_machine=request.on_behalf_of and request.signer,
-            reason=attached.text(request_notes(request).reason),
+            reason=attached.reason(request),
             files=tuple(
                 NamedDigest(name=each.name, digest=f"sha256:{each.digest.sha256.hex()}", uri=each.uri)
                 for each in request.artifacts
@@ -198,13 +202,13 @@ def _record_seats(
     def seated(name: str) -> SeatedApproval:
         """A second, calmer approval takes no warning back."""
         decisions = [signed.decision for _, signed in approvals[name]]
-        reasons = [attached.notes(each).reason for each in decisions]
+        reasons = [attached.reason(decision) for decision in decisions]
         return SeatedApproval(
             who=name,
             by_passkey=name in tally.by_passkey,
             at=approvals[name][-1][0],
             despite=tuple(dict.fromkeys(code for each in decisions for code in attached.despite(each))),
-            wrote=attached.text(next(filter(None, reversed(reasons)), None)),
+            wrote=next((reason for reason in reversed(reasons) if reason is not None), None),
         )
 
     return tuple(

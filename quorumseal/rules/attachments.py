@@ -9,7 +9,7 @@ from quorumseal.proofs.signatures.encodings import Base64
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import require
-from quorumseal.rules.notes import attachments_of, request_notes
+from quorumseal.rules.notes import attachments_of, request_notes, require_readable
 
 SALT_BYTES: Final = 16
 MAX_ATTACHED_BYTES: Final = 16 << 20
@@ -44,7 +44,7 @@ def check_attachments(statement: Statement, attachments: Sequence[Attachment]) -
     sizes = {each.digest: len(each.data) for each in attachments}
     require(sizes.keys() <= attachments_of(statement), "attachment.unnamed")
     require(sum(sizes.values()) <= MAX_ATTACHED_BYTES, "attachment.too_large", limit=MAX_ATTACHED_BYTES)
-    notes = request_notes(statement) if isinstance(statement, Request) else None
+    notes = require_readable(request_notes(statement)) if isinstance(statement, Request) else None
     evidence = {each.attachment for each in notes.evidence} - {notes.reason} if notes else set()
     texts = (size for digest, size in sizes.items() if digest not in evidence)
     require(max(texts, default=0) <= MAX_TEXT_BYTES, "attachment.too_large", limit=MAX_TEXT_BYTES)

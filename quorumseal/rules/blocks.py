@@ -23,7 +23,7 @@ from quorumseal.rules import labels
 from quorumseal.rules.history import History, Logged
 from quorumseal.rules.notes import Block
 from quorumseal.rules.statements import read_declaration
-from quorumseal.rules.terms import terms_of
+from quorumseal.rules.terms import agent_keys_of
 from quorumseal.value import replace
 
 MAX_VOTE_TIME: Final = timedelta(days=7)
@@ -52,12 +52,12 @@ def keys_of(owner: str, policy: Policy, root: Root) -> frozenset[str]:
 
 def listed_keys(policy: Policy, root: Root) -> frozenset[str]:
     """Return the ids of all keys that a policy, its terms or its root list."""
-    agents = (each.key for each in terms_of(policy).agents)
+    agents = (each.key for each in agent_keys_of(policy))
     return frozenset(key.id for key in (*policy.keys, *root.keys, *agents))
 
 
 def _agent_keys(owner: str, policy: Policy) -> frozenset[str]:
-    agents = (each.key for each in terms_of(policy).agents if each.name == owner)
+    agents = (each.key for each in agent_keys_of(policy) if each.name == owner)
     witnesses = (each.key for each in policy.log.witnesses if each.name.partition("/")[2] == owner)
     return frozenset(key.id for key in (*agents, *witnesses))
 

@@ -11,7 +11,7 @@ from quorumseal.kernel.tally import count
 from quorumseal.refusal import Refusal
 from quorumseal.rules.cases import Case, Ending
 from quorumseal.rules.history import History
-from quorumseal.rules.notes import request_notes
+from quorumseal.rules.notes import RequestNotes, Unreadable, find_superseded
 from quorumseal.rules.state import LogState
 from quorumseal.rules.turns import count_at_best, who_could_veto
 from quorumseal.rules.versions import check_quota, check_version
@@ -51,11 +51,14 @@ def _find_decided(case: Case, state: LogState) -> Ending | None:
 
 def _find_overtaken(request: Request, state: LogState, history: History, at: datetime) -> Ending | None:
     """A request ends once it would no longer be taken, so two never commit against each other."""
-    if any(supersedes(each.request, request) for each in state.open.values() if each.notes.supersedes):
+    replacements = (
+        case for case in state.open.values() if isinstance(case.notes, RequestNotes) and case.notes.supersedes
+    )
+    if any(supersedes(case.request, request) for case in replacements):
         return Ending.SUPERSEDED
     try:
         check_version(request, state, history, at=at)
-        if request.action is Action.BREAK_GLASS:
+        if request.action is Action.BREAK_GLASS and not isinstance(state.terms, Unreadable):
             check_quota(request.product, state, history, at=at)
     except Refusal as refusal:
         return Ending.VOID if refusal.code == "break_glass.quota" else Ending.SUPERSEDED
@@ -65,7 +68,7 @@ def _find_overtaken(request: Request, state: LogState, history: History, at: dat
 def supersedes(new: Request, old: Request) -> bool:
     """Only whoever could cancel a request can replace it."""
     is_same_version = (new.product, new.version) == (old.product, old.version)
-    return is_same_version and new.signer in old.requesters and request_notes(new).supersedes == old.digest
+    return is_same_version and new.signer in old.requesters and find_superseded(new) == old.digest
 
 
 def ends_at(case: Case, state: LogState) -> datetime:
@@ -74,12 +77,19 @@ def ends_at(case: Case, state: LogState) -> datetime:
 
 
 def commits_at(case: Case, state: LogState) -> datetime | None:
-    """Return when a ceremony that had its quorum by the deadline is committed: after any veto window."""
+    """Return when a ceremony that had its quorum by the deadline is committed: after any veto window.
+
+    This version never commits a request with unreadable notes, or a break-glass release whose veto window
+    and quota it cannot read. Such a request stays open until its deadline, so that an upgrade can finish it.
+    """
     met = _find_quorum_time(case, state)
-    if met is None or met >= case.deadline:
+    if met is None or met >= case.deadline or isinstance(case.notes, Unreadable):
         return None
-    waits = case.request.action is Action.BREAK_GLASS and who_could_veto(case.ceremony, state.blocked)
-    return met + state.terms.veto_window if waits else met
+    if case.request.action is not Action.BREAK_GLASS:
+        return met
+    if isinstance(state.terms, Unreadable):
+        return None
+    return met + state.terms.veto_window if who_could_veto(case.ceremony, state.blocked) else met
 
 
 def _find_quorum_time(case: Case, state: LogState) -> datetime | None:

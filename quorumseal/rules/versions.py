@@ -14,7 +14,7 @@ from quorumseal.refusal import Refusal, require
 from quorumseal.rules import labels
 from quorumseal.rules.cases import Case, labelled_cases, release_name
 from quorumseal.rules.history import History
-from quorumseal.rules.notes import Report
+from quorumseal.rules.notes import Report, require_readable
 from quorumseal.rules.standing import Condition, applying_to, standing_of
 from quorumseal.rules.state import LogState, revocations_of
 
@@ -88,7 +88,7 @@ def check_not_held(request: Request, state: LogState, history: History, *, at: d
 
 def check_quota(product: str, state: LogState, history: History, *, at: datetime) -> None:
     """Refuse one more break-glass release of a product."""
-    limit = state.terms.break_glass_per_quarter
+    limit = require_readable(state.terms).break_glass_per_quarter
     recent = [each for each in history.find(labels.break_glass(product)) if at < each.entry.at + QUARTER]
     require(len(recent) < limit, "break_glass.quota", product=product, limit=limit)
 
@@ -97,4 +97,6 @@ def reports_due(product: str, state: LogState, history: History) -> list[tuple[C
     """Return the break-glass releases of a product that have no report, and when each is due."""
     cases = labelled_cases(history, labels.break_glass(product))
     unreported = (each for each in cases if not each.declarations(Report))
-    return [(each, each.chain[-1].entry.at + state.terms.report_within) for each in unreported]
+    return [
+        (each, each.chain[-1].entry.at + require_readable(state.terms).report_within) for each in unreported
+    ]

@@ -105,6 +105,8 @@ def _ended_words(request: RequestRecord) -> str:
 def _waiting_words(record: Record, request: RequestRecord, viewer: Viewer) -> str:
     if request.commits_at is not None:
         return f"goes out at {time_text(request.commits_at)}, unless somebody vetoes"
+    if request.is_in_veto_window:
+        return "has its quorum, and can be released at any moment unless somebody vetoes"
     left = f"ends {distance_text(request.deadline, at=record.as_of)}"
     if not request.awaits:
         return f"waits, but nobody is left who can approve; {left}"

@@ -51,6 +51,7 @@ _CODES: Final = frozenset(
         "key.taken",
         "key.unlisted",
         "policy.expired",
+        "policy.unreadable",
         "release.unknown",
         "status.missing",
     }

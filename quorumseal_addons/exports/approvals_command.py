@@ -23,6 +23,7 @@ from quorumseal.record.marks import Mark
 from quorumseal.refusal import require
 from quorumseal.rules.images import images_in
 from quorumseal.rules.standing import open_whole_release
+from quorumseal.rules.terms import is_drill
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.words import names_text
@@ -77,7 +78,7 @@ def _open(
         data = read_bytes(path, MAX_DOCUMENT_BYTES)
         commit = open_whole_release(data, known.trust, status=known.status, at=at, allow_break_glass=True)
         ceremony = commit.ceremony
-        require(allow_drill or (ceremony.policy.notes or {}).get("drill") is not True, "release.drill")
+        require(allow_drill or not is_drill(ceremony.policy), "release.drill")
     if ceremony.until is not None:
         reason = "The approvals of a break-glass name no files, because it ends"
         raise ExplainedError("release.provisional", reason, "Export those of its ratification.")

@@ -11,6 +11,7 @@ from quorumseal.kernel.quorum import Need
 from quorumseal.kernel.signers import load_key
 from quorumseal.kernel.statements import Approval
 from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.rules.terms import is_drill
 from quorumseal.terminal.words import names_text
 from quorumseal.value import Value
 
@@ -82,7 +83,7 @@ class Demand(Value):
 def make_demand(
     organisation: str, policy: Policy, product: str, blocked: Set[str], *, by_release_key: bool
 ) -> Demand:
-    if (policy.notes or {}).get("drill") is True:
+    if is_drill(policy):
         reason = "This policy is a drill, in which one person has all the keys"
         raise ExplainedError("release.drill", reason, "Export the policy of a real organisation.")
     groups, keys = _release_key(policy, product) if by_release_key else _quorum(policy, product, blocked)

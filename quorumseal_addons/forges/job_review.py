@@ -10,7 +10,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
-from quorumseal.rules.notes import TOKEN_FILE, request_notes
+from quorumseal.rules.notes import TOKEN_FILE, request_notes, require_readable
 from quorumseal.rules.terms import Terms
 from quorumseal_addons.forges.job_token import Ask, check_token, fetch_keys, find_job
 
@@ -20,7 +20,7 @@ def check_job(request: Request, evidence: Mapping[str, bytes], terms: Terms, *, 
 
     The finding's only quote is ``commit HASH``.  The agent compares that commit with the provenance.
     """
-    job, notes = find_job(terms, request.product), request_notes(request)
+    job, notes = find_job(terms, request.product), require_readable(request_notes(request))
     says_more = request.action is not Action.RELEASE or notes.reason or notes.supersedes
     if request.signer != job.machine or says_more:
         raise _refusal("The request says more than a job can")

@@ -17,6 +17,7 @@ from quorumseal.rules import labels
 from quorumseal.rules.cases import Case, cases_of, labelled_cases
 from quorumseal.rules.history import Logged
 from quorumseal.rules.state import LogState, case_of
+from quorumseal.rules.terms import is_drill
 from quorumseal.seams.host import reporting
 from quorumseal.seams.outlets import WAIT_SECONDS, OutletHost
 from quorumseal.seams.releases import touched_since
@@ -215,7 +216,7 @@ class Courier:
             [each for each in reached if _marks(notification, each)[1] not in told]
         ):
             is_reminder = all(_marks(notification, each)[0] in told for each in names)
-            prefix = ("Drill: " if state.terms.drill else "") + ("Reminder: " if is_reminder else "")
+            prefix = ("Drill: " if is_drill(state.policy) else "") + ("Reminder: " if is_reminder else "")
             marks = b"".join(_marks(notification, each)[1] for each in names)
             to_decide = notification.phone_links.get(names[0]) if self._channel.is_personal else None
             yield Message(

@@ -11,10 +11,11 @@ from quorumseal.rules.history import History
 from quorumseal.rules.policies import LoggedPolicy
 from quorumseal.rules.proposals import Proposal, awaited_signers
 from quorumseal.rules.state import LogState
+from quorumseal.rules.terms import unblocks_of
 from quorumseal.terminal.times import day_text, time_text
 from quorumseal.terminal.words import names_text
 from quorumseal_addons.notifications.notification import Notification, everybody, members
-from quorumseal_addons.notifications.reminders import in_working_time
+from quorumseal_addons.notifications.reminders import find_calendar, in_working_time
 
 WARNING_DAYS: Final = (60, 30, 7, 1)
 """So long before a policy expires."""
@@ -55,7 +56,7 @@ def _draw_adoption(state: LogState, history: History) -> Iterator[Notification]:
         said = f"The root has signed it. It holds until {day_text(state.policy.expires)}."
         if old.revoked_keys != state.policy.revoked_keys:
             said += "\nIt revokes keys. Releases that need one of them may count no more."
-        if state.terms.unblocks:
+        if unblocks_of(state.policy):
             said += "\nIt unblocks keys, so whoever has those keys can sign again."
         yield Notification(
             kind="policy",
@@ -82,7 +83,7 @@ def _ask_root(proposal: Proposal, state: LogState, at: datetime) -> Notification
 
 
 def _draw_expiry(state: LogState, at: datetime) -> Iterator[Notification]:
-    end, calendar = state.policy.expires, state.terms.calendar
+    end, calendar = state.policy.expires, find_calendar(state)
     marks = (end - timedelta(days=days) for days in WARNING_DAYS)
     passed = [each for each in marks if each <= at and in_working_time(each, calendar) <= at]
     if passed or end <= at:

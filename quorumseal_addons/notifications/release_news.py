@@ -10,6 +10,7 @@ from quorumseal.record.record import Record, State, Task
 from quorumseal.rules import labels
 from quorumseal.rules.cases import Case
 from quorumseal.rules.history import History
+from quorumseal.rules.notes import Unreadable
 from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.times import time_text
@@ -18,7 +19,13 @@ from quorumseal.terminal.words import names_text
 from quorumseal.value import replace
 from quorumseal_addons.notifications.approvals import count_warnings, tell_approvals
 from quorumseal_addons.notifications.notification import AUDIT, Notification, everybody
-from quorumseal_addons.notifications.reminders import half_time, in_working_time, newest_of, reminder_times
+from quorumseal_addons.notifications.reminders import (
+    find_calendar,
+    half_time,
+    in_working_time,
+    newest_of,
+    reminder_times,
+)
 from quorumseal_addons.notifications.request_news import RequestNews
 
 PUBLISHED: Final = "published"
@@ -88,7 +95,7 @@ class ReleaseNews:
             return replace(told, to=told.to | {AUDIT}, command="quorumseal start --again")
         told = replace(told, to=everybody(self._state))
         if verdict.state is State.HELD and verdict.until is not None:
-            times = reminder_times(since, verdict.until, self._state.terms.calendar)
+            times = reminder_times(since, verdict.until, find_calendar(self._state))
             return replace(
                 told,
                 about=f"{told.about} {verdict.until}",
@@ -130,7 +137,7 @@ class ReleaseNews:
         )
         freed = max([since, *(each.ceremony.until or since for each in holds)])
         if record.verdict.break_glass and (until := record.verdict.until):
-            times = reminder_times(since, until, self._state.terms.calendar)
+            times = reminder_times(since, until, find_calendar(self._state))
             at = newest_of(since, times, at=record.as_of)
             told = self._tell(
                 "provisional",
@@ -155,11 +162,14 @@ class ReleaseNews:
             yield replace(told, command=f"quorumseal fetch {self._case.release}")
 
     def _draw_reports_due(self) -> Iterator[Notification]:
-        calendar = self._state.terms.calendar
+        terms = self._state.terms
+        if isinstance(terms, Unreadable):  # This version does not know when reports are due.
+            return
+        calendar = terms.calendar
         for step in (each for each in self._record.next if each.do is Task.REPORT):
             case = self._cases[step.request or ""]
             start = case.chain[-1].entry.at
-            end = start + self._state.terms.report_within
+            end = start + terms.report_within
             due = Notification(
                 kind="report-due",
                 about=case.request.digest,

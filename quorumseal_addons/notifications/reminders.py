@@ -7,13 +7,22 @@ from typing import Final
 from zoneinfo import ZoneInfo
 
 from quorumseal.rules.calendar import Calendar, shifts
+from quorumseal.rules.notes import Unreadable
+from quorumseal.rules.state import LogState
 
 LAST_CALL: Final = timedelta(hours=2)
 MIN_REMINDER_GAP: Final = timedelta(hours=1)
 
 
-def in_working_time(at: datetime, calendar: Calendar) -> datetime:
+def find_calendar(state: LogState) -> Calendar | None:
+    """Return the organization's calendar. If it is unreadable, notifications are sent at any hour."""
+    return None if isinstance(state.terms, Unreadable) else state.terms.calendar
+
+
+def in_working_time(at: datetime, calendar: Calendar | None) -> datetime:
     """Return the instant itself, or else when work starts next."""
+    if calendar is None:
+        return at
     zone = ZoneInfo(calendar.zone)
     return next(
         max(starts, at) for starts, ends in shifts(calendar, zone, at.astimezone(zone).date()) if at < ends
@@ -22,8 +31,7 @@ def in_working_time(at: datetime, calendar: Calendar) -> datetime:
 
 def half_time(start: datetime, end: datetime, calendar: Calendar | None) -> datetime:
     """Without a calendar, any hour will do."""
-    middle = start + (end - start) / 2
-    return middle if calendar is None else in_working_time(middle, calendar)
+    return in_working_time(start + (end - start) / 2, calendar)
 
 
 def reminder_times(start: datetime, end: datetime, calendar: Calendar | None) -> list[datetime]:

@@ -17,7 +17,7 @@ from quorumseal.terminal.verdict_line import Viewer, missing_text, request_line
 from quorumseal.terminal.words import names_text
 from quorumseal_addons.notifications.approvals import count_warnings, tell_approvals
 from quorumseal_addons.notifications.notification import Notification, everybody
-from quorumseal_addons.notifications.reminders import half_time, newest_of, reminder_times
+from quorumseal_addons.notifications.reminders import find_calendar, half_time, newest_of, reminder_times
 
 _TIME_TO_APPROVE_ONES_OWN: Final = timedelta(minutes=1)
 """Where the requester counts, ``start`` approves a moment after it asks."""
@@ -36,7 +36,7 @@ class RequestNews:
     def __init__(self, record: Record, request: RequestRecord, case: Case, state: LogState) -> None:
         self._record, self._request, self._case, self._state = record, request, case, state
         self._name, self._asked_at = f"{record.product} {record.version}", case.chain[0].entry.at
-        self._calendar = state.terms.calendar if request.action is Action.RELEASE else None
+        self._calendar = find_calendar(state) if request.action is Action.RELEASE else None
 
     def draw(self) -> Iterator[Notification]:
         request = self._request

@@ -7,6 +7,7 @@ from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record
 from quorumseal.rules.history import History
 from quorumseal.rules.state import LogState
+from quorumseal.rules.terms import is_drill
 from quorumseal_addons.pages.rendering import STATIC, PageFrame, render
 from quorumseal_addons.pages.views.notes import AuditNote as AuditNote
 from quorumseal_addons.pages.views.organisation import OrganisationView
@@ -22,7 +23,7 @@ class PackPages:
         self._state, self._history = state, history
         self._frame = PageFrame(
             organisation=state.root.organisation,
-            is_drill=state.terms.drill,
+            is_drill=is_drill(state.policy),
             at=state.ledger.at,
             size=None,
             shows_quotes=True,

@@ -12,6 +12,7 @@ from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.signers import Key
 from quorumseal.refusal import BadSignatureError
 from quorumseal.rules.cases import Case
+from quorumseal.rules.notes import require_readable
 from quorumseal.rules.state import LogState, find_witnessed_status
 from quorumseal.seams.outlets import OutletHost
 from quorumseal.seams.releases import publish_beside
@@ -51,7 +52,7 @@ def make_files(host: OutletHost, case: Case, keeper: Keeper | None = None) -> Ma
             raise
         logging.getLogger(FOLDER).warning("%s, so it gets no signature", refusal.reason)
         return {}
-    messages, holders = messages_of(organisation, case.request, key), state.terms.holders
+    messages, holders = messages_of(organisation, case.request, key), require_readable(state.terms).holders
     if keeper and holders and holders.key == Key.of(key).id:
         _require_fresh_status(host)
         signatures: Mapping[bytes, bytes] = keeper.sign(state, case.request.digest, messages)

@@ -10,7 +10,9 @@ from quorumseal.kernel.policy import Action, Policy
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.kernel.tally import count
 from quorumseal.proofs.signatures.keys import PublicKey
-from quorumseal.rules.terms import terms_of
+from quorumseal.refusal import Refusal
+from quorumseal.rules.notes import request_notes, require_readable
+from quorumseal.rules.terms import is_drill, terms_of
 
 MAX_STATUS_AGE: Final = timedelta(hours=2)
 """For so long after witnesses last vouched for the log, a coordinator could hide a revocation."""
@@ -37,7 +39,14 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
     if request.action is not Action.RELEASE:
         reason = f"{release} has no full approval, and a release key's signature never lapses"
         raise ExplainedError("release_key.provisional", reason, "Have it ratified first.")
-    if terms_of(newest).drill:
+    try:
+        for notes in (terms_of(newest), terms_of(ceremony.policy), request_notes(request)):
+            require_readable(notes)
+    except Refusal as refusal:
+        reason = f"This version of Quorumseal cannot read all of the policy and the request for {release}"
+        next_step = "Upgrade Quorumseal on the coordinator and on the machines that hold the release key."
+        raise ExplainedError(refusal.code, reason, next_step) from None
+    if is_drill(newest):
         raise ExplainedError("release_key.drill", "A drill gets no signature", "Found a real organisation.")
     if not count(ceremony, newest).is_approved:
         reason = f"Those who approved {release} are no quorum under today's policy"

@@ -23,7 +23,7 @@ from signer_agent.releases.release_argument import (
 )
 from signer_agent.review.evidence import read_evidence, save_evidence
 from signer_agent.review.files import FILES_MISSING, OTHER_BYTES, Sources, add_file_options
-from signer_agent.review.review import Review, private_folder, review_case
+from signer_agent.review.review import UNREADABLE, Review, private_folder, review_case
 
 ABOUT: Final = """\
 Show what approve would show, and sign nothing.
@@ -91,6 +91,8 @@ def _next_step(review: Review, sources: Sources, *, is_named: bool) -> tuple[str
     """Recommend no approval that would be refused."""
     request, codes = review.request, {each.code for each in review.warnings}
     which = Release.of(request).word + (f" {request_option(request)}" if is_named else "")
+    if UNREADABLE in codes:
+        return "Upgrade Quorumseal, and then review it again:", f"review {which}"
     if review.job_refusal:
         is_final = review.job_refusal.code == "job.token"
         return (

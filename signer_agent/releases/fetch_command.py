@@ -15,6 +15,7 @@ from quorumseal.rules.cases import Case
 from quorumseal.rules.images import images_in
 from quorumseal.rules.publication import bundle_name
 from quorumseal.rules.standing import Condition, standing_of
+from quorumseal.rules.terms import is_drill
 from quorumseal.terminal.foreign_text import as_word, visible
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.times import time_text
@@ -175,6 +176,6 @@ def _verify_command(desk: Desk, case: Case, folder: str, bundle: str, status: st
         words += ["--bundle", bundle, "--status", status]
     if case.request.action is Action.BREAK_GLASS:
         words.append("--allow-break-glass")
-    if agent.state.terms.drill:
+    if is_drill(agent.state.policy):
         words.append("--allow-drill")
     return bool(found or not names), " ".join(["quorumseal verify", *map(as_word, words)])

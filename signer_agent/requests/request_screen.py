@@ -11,7 +11,7 @@ from quorumseal.kernel.statements import Request
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
 from quorumseal.rules.images import files_in, images_in
-from quorumseal.rules.notes import request_notes
+from quorumseal.rules.notes import request_notes, require_readable
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.findings_screen import draw_findings
 from quorumseal.terminal.foreign_text import as_name, as_word, visible
@@ -55,7 +55,7 @@ def _need_words(need: Need) -> str:
 
 
 def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str, str]]:
-    notes = request_notes(request)
+    notes = require_readable(request_notes(request))
     images = [as_word(each.address) for each in images_in(request.artifacts)]
     for label, names in (
         ("images", images),
@@ -75,5 +75,6 @@ def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str,
     yield "needs", names_text(map(_need_words, rule.quorum), limit=len(rule.quorum))
     yield "deadline", time_text(notes.deadline)
     if request.action is Action.BREAK_GLASS:
-        window, report = duration_text(state.terms.veto_window), duration_text(state.terms.report_within)
+        terms = require_readable(state.terms)
+        window, report = duration_text(terms.veto_window), duration_text(terms.report_within)
         yield "then", f"{window} for a veto; a report within {report}"

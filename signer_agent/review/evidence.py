@@ -13,7 +13,7 @@ from quorumseal.refusal import FormatError
 from quorumseal.rules.admission import MAX_EVIDENCE_FILES
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES
 from quorumseal.rules.cases import Case
-from quorumseal.rules.notes import request_notes
+from quorumseal.rules.notes import Unreadable
 from quorumseal.terminal.foreign_text import as_word
 from signer_agent.agent import Agent
 
@@ -49,7 +49,7 @@ def gather_evidence(paths: Sequence[str]) -> dict[str, bytes]:
 
 def read_evidence(agent: Agent, case: Case) -> dict[str, bytes]:
     """Return the evidence that is there, by its names.  Of two with one name, one would hide the other."""
-    listed = request_notes(case.request).evidence
+    listed = () if isinstance(case.notes, Unreadable) else case.notes.evidence
     uses = Counter(each.name for each in listed)
     named = [each for each in listed[:MAX_EVIDENCE_FILES] if uses[each.name] == 1]
     found = agent.attachments({each.attachment for each in named})

@@ -16,7 +16,7 @@ from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
 from quorumseal.record.marks import Mark
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.cases import Case
-from quorumseal.rules.notes import request_notes
+from quorumseal.rules.notes import Unreadable, find_superseded
 from quorumseal.terminal.foreign_text import visible
 from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value
@@ -76,7 +76,9 @@ def find_odd_names(names: Sequence[str]) -> Iterator[Finding]:
 
 
 def _find_missing_texts(case: Case, background: Background) -> Iterator[Finding]:
-    notes = request_notes(case.request)
+    notes = case.notes
+    if isinstance(notes, Unreadable):  # The review has its own finding for this.
+        return
     if notes.reason is not None and notes.reason not in background.attachments:
         yield _alarm("reason-missing", f"What {case.request.signer} wrote is erased, or withheld")
     if missing := [each.name for each in notes.evidence if each.name not in background.evidence]:
@@ -120,7 +122,7 @@ def _find_other_requests(request: Request, cases: Iterable[Case]) -> Iterator[Fi
         yield _warning("rejected-before", f"{names_text(sorted(rejecting))} rejected this version before")
 
     differing = [each for each in others if set(each.request.artifacts) != set(request.artifacts)]
-    replaced = request_notes(request).supersedes
+    replaced = find_superseded(request)
     if any(each.is_committed for each in differing):
         yield _warning("other-release", "This version was released before, with other files")
     elif any(each.ending is None and each.request.digest != replaced for each in differing):

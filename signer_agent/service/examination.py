@@ -14,6 +14,7 @@ from quorumseal.keys.key_files import read_secret
 from quorumseal.keys.sources import SERVICES, SSH_AGENT, open_key, read_public_key
 from quorumseal.keys.ssh_agent import is_forwarded
 from quorumseal.refusal import Refusal
+from quorumseal.rules.notes import require_readable
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.times import day_text
 from signer_agent.agent import Agent
@@ -115,6 +116,7 @@ def _examine_witness(agent: Agent) -> Iterator[Diagnosis]:
 
 
 def _examine_policy(agent: Agent) -> Iterator[Diagnosis]:
+    require_readable(agent.state.terms)
     state, at = agent.state, datetime.now(UTC)
     renew = agent.home.command("policy edit --renew")
     if state.policy.expires <= at:

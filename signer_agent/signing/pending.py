@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The proposals that a member could sign.  Until they are checked, they are the coordinator's word."""
 
-from contextlib import suppress
-
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.refusal import Refusal
 from quorumseal.rules.proposals import Proposal, check_follows, merge_proposals
@@ -17,9 +15,15 @@ def open_proposals(pending: Pending, agent: Agent) -> list[Proposal]:
     for each in pending.proposals:
         if _has_made_up_root(each, state):
             continue
-        with suppress(Refusal):
+        try:
             check_follows(each, state, agent.history)
             found[each.policy.digest] = merge_proposals(None, each, state)
+        except Refusal as refusal:
+            # This is only a warning, because one member's proposal must not stop the other proposals.
+            if refusal.code == "proposal.unreadable":
+                agent.warn(
+                    "A proposal has settings that this version cannot read. Upgrade Quorumseal to sign it."
+                )
     return list(found.values())
 
 

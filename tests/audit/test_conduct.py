@@ -7,11 +7,14 @@ from random import Random
 
 import pytest
 
+from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.refusal import Refusal
 from quorumseal.rules.notes import Extension, RequestNotes
 from tests.audit.desk import AuditedOffice, ask, check
 from tests.stage.documents import DAY, HOUR, MINUTE, approval, rejection, sign, subject
+from tests.stage.keys import secret
 from tests.stage.office import ROLES
 from tests.stage.table import for_each_row
 
@@ -211,3 +214,35 @@ def test_an_honest_coordinator_is_never_accused_whatever_people_do_and_however_l
         office.wait(0 * MINUTE)
     assert office.state.size > 50
     assert ask(office, "breaches") == []
+
+
+def release_under_unreadable_settings(office: AuditedOffice) -> None:
+    office.change_by_newer_version()
+    force_commit(office, force_approvals(office, office.force_request()))
+
+
+def release_with_unreadable_notes(office: AuditedOffice) -> None:
+    force_commit(office, force_approvals(office, office.force_request(notes={"future_field": 1})))
+
+
+def log_a_statement_of_a_newer_type(office: AuditedOffice) -> None:
+    payload = write_payload(office.draft()).replace(b"/request/v1", b"/future/v1")
+    office.force("note", sign_payload(payload, secret("rita")).to_json())
+
+
+@pytest.mark.parametrize(
+    ("story", "content"),
+    [
+        (release_under_unreadable_settings, "the settings of a policy"),
+        (release_with_unreadable_notes, "notes that rita signed"),
+        (log_a_statement_of_a_newer_type, "a statement that rita signed"),
+    ],
+)
+def test_unreadable_content_makes_the_audit_incomplete_and_is_no_breach(
+    story: Callable[[AuditedOffice], None], content: str
+) -> None:
+    office = AuditedOffice()
+    story(office)
+    answer = check(office)
+    assert (answer.exit != 0, ask(office, "breaches")) == (True, [])
+    assert f"This version cannot read {content}, so the audit is incomplete" in answer.text

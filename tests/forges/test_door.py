@@ -17,6 +17,7 @@ from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import Refusal
 from quorumseal.rules.cases import Case, cases_of
+from quorumseal.rules.notes import require_readable
 from quorumseal.value import replace
 from quorumseal.wire.connection import start_for_job
 from quorumseal.wire.invitations import certificate_fingerprint
@@ -71,8 +72,9 @@ def test_the_request_names_the_tokens_person_and_has_the_token_as_evidence(entra
     (case,) = entrance.cases()
     assert (case.request.signer, case.request.on_behalf_of) == ("ci", "rita")
     assert case.request.artifacts == (subject(),)
-    found = entrance.host.attachments([each.attachment for each in case.notes.evidence])
-    evidence = {each.name: found[each.attachment].content for each in case.notes.evidence}
+    listed = require_readable(case.notes).evidence
+    found = entrance.host.attachments([each.attachment for each in listed])
+    evidence = {each.name: found[each.attachment].content for each in listed}
     assert evidence == {"junit.xml": REPORT, "job.jwt": token}
 
 

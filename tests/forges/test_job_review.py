@@ -217,9 +217,7 @@ def test_provenance_must_name_the_repository_and_commit_of_the_token(
     monkeypatch.setattr("signer_agent.review.review.INSPECTORS", INSPECTORS)
     job = replace(acme.issuer.job("widget", "ci"), repository=repository)
     sources = (Source(product="widget", repository=ATTESTED_SOURCE),)
-    acme.people.office.change(
-        notes=replace(acme.people.office.state.terms, jobs=(job,), sources=sources).to_json()
-    )
+    acme.people.office.change(notes=replace(acme.people.office.terms, jobs=(job,), sources=sources).to_json())
     artifact = Subject(name="attested", digest=Sha256(sha256=bytes.fromhex(ATTESTED_DIGEST[-64:])))
     ask = replace(ASK, artifacts=(artifact,), evidence={"build.json": digest_of(ATTESTATION)})
     workflow = f"{repository.partition('/')[2]}/{job.workflow}@refs/tags/v1.0"
@@ -263,7 +261,7 @@ def test_nobody_approves_without_the_add_on(
 
 
 def test_the_machine_needs_a_token_also_for_a_product_without_a_job(acme: Acme) -> None:
-    terms = acme.people.office.state.terms
+    terms = acme.people.office.terms
     acme.people.office.change(notes=replace(terms, jobs=(acme.issuer.job("gadget", "ci"),)).to_json())
     acme.ask()
     acme.check_nobody_approves("lets no job ask for widget")
@@ -271,7 +269,7 @@ def test_the_machine_needs_a_token_also_for_a_product_without_a_job(acme: Acme) 
 
 def test_one_products_machine_does_not_ask_with_the_token_of_anothers(acme: Acme) -> None:
     jobs = acme.issuer.job("gadget", "ci"), acme.issuer.job("widget", "pipelines")
-    acme.people.office.change(notes=replace(acme.people.office.state.terms, jobs=jobs).to_json())
+    acme.people.office.change(notes=replace(acme.people.office.terms, jobs=jobs).to_json())
     acme.ask()
     acme.check_nobody_approves("says more than a job can")
 
@@ -306,3 +304,12 @@ def test_a_rejected_request_that_the_coordinator_logs_again_has_a_warning(acme: 
         in acme.people.refused("alice", "approve widget@1.0 --yes").text
     )
     assert not acme.machine_approves()
+
+
+def test_a_forge_that_this_version_does_not_know_does_not_switch_the_token_check_off(acme: Acme) -> None:
+    settings: Any = replace(acme.issuer.terms("bob", "ci"), agents=TERMS.agents).to_json()
+    settings["jobs"].append(settings["jobs"][0] | {"product": "gadget", "forge": "forgejo"})
+    acme.people.office.change_by_newer_version(notes=settings)
+    acme.ask(files={TOKEN_FILE: None, "a.xml": None})
+    assert not acme.machine_approves()
+    assert acme.people.refused("alice", "approve widget@1.0 --yes").code == "policy.unreadable"

@@ -14,7 +14,7 @@ from quorumseal.kernel.signers import Key
 from quorumseal.rules.proposals import Proposal
 from quorumseal.value import replace
 from tests.governance.acme import GovernedOffice, enrolment, first_proposal, refusal_of, with_policy
-from tests.kernel.answers import MALFORMED, answer
+from tests.kernel.answers import answer
 from tests.stage.documents import DAY, START, names, revoked_keys
 from tests.stage.keys import key
 
@@ -93,8 +93,8 @@ def test_a_past_that_this_replica_lacks_and_unknown_notes_are_refused() -> None:
         ({"seen": other}, "proposal.seen"),
         ({"history": ()}, "proposal.stale"),
         ({"revoked_keys": revoked_keys("old", other)}, "proposal.seen"),
-        ({"notes": {**office.state.terms.to_json(), "unknown": 1}}, MALFORMED),
-        ({"notes": replace(office.state.terms, drill=True).to_json()}, "proposal.unsafe"),
+        ({"notes": {**office.terms.to_json(), "unknown": 1}}, "proposal.unreadable"),
+        ({"notes": replace(office.terms, drill=True).to_json()}, "proposal.unsafe"),
     ]
     for changes, code in hostile:
         assert answer(check_change, with_policy(honest, **changes), office.memory, at=office.now) == code

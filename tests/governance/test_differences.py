@@ -179,3 +179,11 @@ def test_a_span_is_said_in_plain_or_in_business_time() -> None:
     (line,) = lines(POLICY, plain)
     assert "5 days" in line
     assert "3 business days" in line
+
+
+def test_unreadable_settings_are_named_as_such_and_never_shown_as_defaults() -> None:
+    newer = replace(POLICY, notes={**(POLICY.notes or {}), "future_setting": True})
+    (difference,) = compare_policies(ROOT, POLICY, ROOT, newer)
+    assert (difference.about, difference.weakens) == ("settings", True)
+    assert compare_policies(ROOT, newer, ROOT, newer) == ()
+    assert {"settings", "deadline"} & dict(describe(ROOT, newer)).keys() == {"settings"}

@@ -114,6 +114,6 @@ def test_a_holders_new_agent_weakens_the_policy() -> None:
 def test_holders_stay_with_their_key_and_go_with_it() -> None:
     office, holders = sharing()
     office.grant(renew=True)
-    assert office.state.terms.holders == holders
+    assert office.terms.holders == holders
     assert "holders" in dict(describe(office.state.root, office.state.policy))
     assert "no key is shared" in str(reviewed(office, listed=()).differences)

@@ -74,7 +74,7 @@ def test_a_machine_that_outlasts_its_last_job_weakens() -> None:
 def test_whoever_leaves_takes_their_account_along() -> None:
     office = GovernedOffice(WITH.replace('"managers", "jobs"', '"security", "jobs"'))
     office.grant(remove=names("rita"))
-    assert (office.state.terms.accounts, office.state.terms.job_machines) == (None, names("ci"))
+    assert (office.terms.accounts, office.terms.job_machines) == (None, names("ci"))
 
 
 @pytest.mark.parametrize(

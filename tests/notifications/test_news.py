@@ -226,3 +226,13 @@ def test_nobody_is_asked_to_decide_for_everyone() -> None:
     office.ask()
     office.told()
     assert office.message("bob").notification.paragraphs[0].startswith("rita asks you to decide by ")
+
+
+def test_people_are_still_called_to_veto_under_settings_that_this_version_cannot_read() -> None:
+    office = PostOffice()
+    office.release("0.9", "break-glass")
+    office.change_by_newer_version()
+    office.told()
+    office.force_request("rita", "break-glass")
+    assert office.told()["Break-glass: decide now on widget 1.0"] == "alice bob carol dan"
+    assert not office.host.troubles

@@ -38,7 +38,7 @@ def office_that_says(texts: tuple[str, ...]) -> CarefulOffice:
         Finding(code=f"c{n}", mark=Mark.ALARM, says=each, quotes=(each,)) for n, each in enumerate(texts)
     )
     office.approve(asked, notes=office.found(*found, why=all_of_them))
-    office.wait(office.state.terms.veto_window)
+    office.wait(office.terms.veto_window)
     office.look()
     office.declare(Report, "alice", request=asked.digest, text=office.attach(all_of_them))
     return office

@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 from quorumseal.kernel.entries import FIRST_HEAD
-from quorumseal.record.attached import MISSING_FINDINGS, MISSING_TEXT
+from quorumseal.record.attached import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
-from quorumseal.record.record import Record, digests_to_read
+from quorumseal.record.record import Record, Task, digests_to_read
 from quorumseal.record.requests import SharedFinding
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import DecisionNotes, Evidence, Extension, Reminder, Report
@@ -285,3 +285,16 @@ def test_a_phone_is_named_for_a_finding_only_where_nobody_else_is() -> None:
     (request,) = office.record().requests
     for signed_by, finders in (("bob", "carol"), ("carol",)), (("bob",), ("bob",)):
         assert request.as_found(SharedFinding(finding=SCRIPT, signed_by=signed_by)).signed_by == finders
+
+
+def test_a_record_says_that_notes_are_unreadable_and_still_names_who_can_veto() -> None:
+    office = CarefulOffice()
+    office.change_by_newer_version()
+    request = office.force_request("rita", "break-glass", notes={"future_field": 1})
+    for name in ("alice", "carol"):
+        signed = approval(name, request, office.now, ROLES, notes={"future_field": 1})
+        office.force("statement", signed.to_json(), request)
+    record = office.record()
+    assert {event.wrote for event in record.timeline} == {UNREADABLE_TEXT}
+    assert [shared.finding.code for shared in record.findings] == ["findings-missing"]
+    assert [(step.do, step.who) for step in record.next] == [(Task.VETO, ("bob", "dan"))]

@@ -175,3 +175,10 @@ def test_a_file_with_the_bytes_of_a_manifest_is_never_signed_as_an_image(keeper:
     [image] = json.loads(keeper.files(as_image)["images.json"])["images"]
     identity = json.loads(image["signatures"][0]["payload"])["critical"]["identity"]
     assert identity == {"docker-reference": "registry.acme.example/widget:1.0"}
+
+
+def test_the_key_signs_nothing_under_settings_that_this_version_cannot_read(keeper: Keeper) -> None:
+    request = keeper.office.release()
+    keeper.office.change_by_newer_version()
+    keeper.office.look()
+    assert refusal(keeper, keeper.question(request)) == "policy.unreadable"

@@ -118,7 +118,7 @@ def test_only_four_kibibytes_of_an_enrolment_are_read(size: int, expected: str) 
         (agent("alice"), "proposal.agents"),
         (agent("alice/witness"), "proposal.agents"),
         (agent("old") | {"revoked_keys": revoked_keys("old")}, "proposal.agents"),
-        ({"notes": TERMS.to_json() | {"unknown": 1}}, MALFORMED),
+        ({"notes": TERMS.to_json() | {"unknown": 1}}, "proposal.unreadable"),
         ({"notes": {"long": "x" * (1 << 20)}}, "proposal.too_large"),
         ({"expires": START}, "proposal.expired"),
         ({"by": "alice dan"}, "proposal.unsigned"),

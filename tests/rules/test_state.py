@@ -14,7 +14,7 @@ from quorumseal.refusal import Refusal
 from quorumseal.rules import labels
 from quorumseal.rules.cases import Ending, cases_of, load_case, newest_releases, resume_case
 from quorumseal.rules.history import MemoryStore
-from quorumseal.rules.notes import Block, Extension, Reminder
+from quorumseal.rules.notes import Block, Extension, Reminder, Unreadable
 from quorumseal.rules.policies import all_logs, all_policies, load_policy
 from quorumseal.rules.proposals import signed_policy_of
 from quorumseal.rules.state import (
@@ -26,7 +26,7 @@ from quorumseal.rules.state import (
     write_snapshot,
 )
 from quorumseal.rules.step import has_arrived
-from quorumseal.rules.terms import Terms
+from quorumseal.rules.terms import agent_keys_of
 from quorumseal.value import replace
 from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer
 from tests.rules.attempts import attempt
@@ -135,7 +135,8 @@ def test_unreadable_terms_stop_no_witness() -> None:
     first = WrittenLog(
         Governance.found(ROOT, replace(POLICY, notes={"agents": 1}), "alice bob"), START
     ).entries[0]
-    assert begin(first, MemoryStore(), pinned=None, at=START).terms == Terms()
+    state = begin(first, MemoryStore(), pinned=None, at=START)
+    assert (isinstance(state.terms, Unreadable), agent_keys_of(state.policy)) == (True, ())
 
 
 def test_a_note_that_is_unknown_forged_misplaced_or_against_the_rules_counts_for_nothing() -> None:

@@ -13,6 +13,7 @@ from typing import Any, Final
 
 from quorumseal.kernel.documents import write_file, write_payload
 from quorumseal.kernel.entries import FIRST_HEAD, Entry, EntryType
+from quorumseal.kernel.ledger import Adoption
 from quorumseal.kernel.policy import Log, Policy, Root, Witness
 from quorumseal.kernel.statements import Request, Statement
 from quorumseal.kernel.status import StatusFile
@@ -24,8 +25,8 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.blocks import keys_of
 from quorumseal.rules.cases import Case, load_case
 from quorumseal.rules.history import MemoryStore
-from quorumseal.rules.notes import Block, RequestNotes
-from quorumseal.rules.proposals import Proposal, sign_proposal
+from quorumseal.rules.notes import Block, RequestNotes, require_readable
+from quorumseal.rules.proposals import Proposal, sign_proposal, signed_policy_of
 from quorumseal.rules.publication import make_bundle, make_status
 from quorumseal.rules.state import LogState, advance, outcomes_of
 from quorumseal.rules.step import Step
@@ -134,6 +135,10 @@ class Office:
             max_witnessed_age=30 * DAY,
         )
 
+    @property
+    def terms(self) -> Terms:
+        return require_readable(self.state.terms)
+
     @contextmanager
     def step(self) -> Iterator[Step]:
         step = Step(self.state, self.store, at=self.now)
@@ -187,7 +192,7 @@ class Office:
         """Ask, approve, sit out a veto window, and witness; also for the other actions."""
         asked = self.approve(self.ask("rita", action, version, **changes), by)
         if asked.digest in self.state.open:
-            self.wait(self.state.terms.veto_window)
+            self.wait(self.terms.veto_window)
         self.look(witness)
         return asked
 
@@ -233,6 +238,24 @@ class Office:
 
     def change(self, by: str = "alice bob", root: Root | None = None, **changes: Any) -> None:
         self.adopt(self.propose(by, root, **changes))
+
+    def change_by_newer_version(self, **changes: Any) -> None:
+        """Log a policy without the coordinator's own checks. By default, it has one unknown setting."""
+        changes = changes or {"notes": {**(self.state.policy.notes or {}), "future_setting": True}}
+        proposal = self.propose(**changes)
+        body = Adoption(signed=signed_policy_of(proposal, self.state), inherited=()).to_json()
+        entry = Entry(type=EntryType.POLICY, at=self.now, policy=proposal.policy.digest, body=body)
+        self.state = advance(self.state, entry, self.store, at=self.now)
+        self.force("status", {"head": self.state.ledger.head})
+
+    def force_request(
+        self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
+    ) -> Request:
+        """Log a request without the coordinator's own checks."""
+        self.now += MINUTE
+        request = self.draft(by, action, version, **changes)
+        self.force("statement", sign(request, by).to_json(), request)
+        return request
 
     def force(self, kind: str, body: Any = None, asked: Request | None = None) -> Entry:
         """Write what no honest coordinator would, if witnesses take it."""

@@ -16,7 +16,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.cases import Case, cases_of, load_case
 from quorumseal.wire.link import Published
 from tests.stage.agents import Laptops, OfficeLink
-from tests.stage.documents import ARTIFACT, GOOD, MINUTE, sign
+from tests.stage.documents import ARTIFACT, GOOD
 from tests.stage.office import Office
 from tests.stage.team import Answer
 
@@ -109,10 +109,7 @@ class People:
         self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
     ) -> Request:
         """Log a request that no honest coordinator would take."""
-        self.office.now += MINUTE
-        asked = self.office.draft(by, action, version, **changes)
-        self.office.force("statement", sign(asked, by).to_json(), asked)
-        return asked
+        return self.office.force_request(by, action, version, **changes)
 
     def cases(self, version: str = "1.0") -> list[Case]:
         return cases_of(self.office.store, "widget", version)

@@ -6,12 +6,12 @@ from datetime import datetime
 
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval
-from quorumseal.record.attached import MISSING_FINDINGS, Attached
+from quorumseal.record.attached import MISSING_FINDINGS, UNREADABLE_TEXT, Attached
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
 from quorumseal.rules import labels
 from quorumseal.rules.cases import Case, Ending, cases_of
-from quorumseal.rules.notes import Extension, Report, request_notes
+from quorumseal.rules.notes import Extension, Report, Unreadable
 from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.terms import terms_of
 from quorumseal.terminal.times import time_text
@@ -116,7 +116,11 @@ def _word_ratification(case: Case, ratified_at: datetime | None, audit: Audit) -
 
 def _word_report(case: Case, reported_at: datetime | None, audit: Audit) -> tuple[Mark, str]:
     """By the terms of its own time: a later policy does not make a late report timely."""
-    due = _date_of(case) + terms_of(case.ceremony.policy).report_within
+    terms = terms_of(case.ceremony.policy)
+    if isinstance(terms, Unreadable):
+        status = "not reported" if reported_at is None else "reported"
+        return Mark.WARNING, f"{status} (this version cannot read when the report was due)"
+    due = _date_of(case) + terms.report_within
     if reported_at is not None:
         return Mark.WARNING, "reported" if reported_at < due else "reported late"
     return (Mark.WARNING, "not reported yet") if audit.at < due else (Mark.ALARM, "its report is overdue")
@@ -181,7 +185,7 @@ def list_revocations(audit: Audit) -> Iterator[AuditRow]:
 def describe_case(
     case: Case, audit: Audit, says: str, mark: Mark = Mark.WARNING, /, **cells: Cell
 ) -> AuditRow:
-    why = audit.text(request_notes(case.request).reason)
+    why = UNREADABLE_TEXT if isinstance(case.notes, Unreadable) else audit.text(case.notes.reason)
     return AuditRow(
         at=_date_of(case),
         mark=mark,

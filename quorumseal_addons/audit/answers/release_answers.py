@@ -110,7 +110,7 @@ def list_decisions(audit: Audit) -> Iterator[AuditRow]:
             verb, despite = "approved" if is_yes else "rejected", attached.despite(said)
             # A signer may name any role; only those that the policy gives them are told.
             roles = tuple(sorted(said.roles & case.ceremony.policy.roles_held(said.signer, signed.key)))
-            reason = attached.text(attached.notes(said).reason)
+            reason = attached.reason(said)
             named = [each for each in roles if each != EVERYONE]
             how = f" for {names_text(named)}" if named else ""
             how += f", despite {warnings_text(despite)}" if despite else ""

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 from quorumseal.record.marks import Mark
+from quorumseal.rules.terms import is_drill
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.words import count_text
 from quorumseal.value import Plain, Value, plain
@@ -60,7 +61,7 @@ def find_gaps(audit: Audit) -> list[str]:
         gaps.append(f"The log ends on {time_text(audit.at)}, before the period does")
     if audit.lacked_attachments:
         gaps.append("This copy lacks some findings or texts, so warnings may be untold. A pack has them all")
-    if audit.state.terms.drill:
+    if is_drill(audit.state.policy):
         gaps.append("This is a drill: one person has all the keys")
     return gaps
 

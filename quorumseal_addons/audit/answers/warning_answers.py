@@ -32,9 +32,7 @@ def list_warnings(audit: Audit) -> Iterator[AuditRow]:
         if not (seen := [each for each in shown if each.finding.is_warning]) and not unknown:
             continue  # only somebody who rejected it was warned
         reasons = [
-            (each.decision.signer, text)
-            for each in approvals
-            if (text := attached.text(attached.notes(each.decision).reason))
+            (each.decision.signer, text) for each in approvals if (text := attached.reason(each.decision))
         ]
         who = {name for each in seen for name in each.signed_by}
         silent = sorted(who - {name for name, _ in reasons})

@@ -15,7 +15,7 @@ from quorumseal.rules import labels
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.cases import Case
 from quorumseal.rules.policies import LoggedPolicy
-from quorumseal.rules.terms import terms_of
+from quorumseal.rules.terms import agent_keys_of
 from quorumseal.rules.witnessing import open_sighting
 from quorumseal.wire.parcels import ForkProof
 from quorumseal_addons.audit.examination.conduct import Breach
@@ -40,7 +40,11 @@ class Audit:
         self.breaches: list[Breach] = [each for each in replay.conduct.breaches if period.has(each.at)]
         self.forks: dict[str, ForkProof] = {}
         """Those that convict, by what they prove."""
-        self.doubts: list[str] = []
+        self.doubts: list[str] = [
+            f"This version cannot read {content}, so the audit is incomplete. Upgrade Quorumseal"
+            for content, times in replay.conduct.unreadable.items()
+            if any(map(period.has, times))
+        ]
         """Why the answer may be incomplete."""
         self._is_partial = is_partial
         """Whether it has only the attachments that some agent happened to read."""
@@ -106,7 +110,7 @@ class Audit:
             policy = logged.policy
             held = [
                 *((each.name, key) for each in (*policy.signers, *logged.root.signers) for key in each.keys),
-                *((each.name, each.key) for each in terms_of(policy).agents),
+                *((each.name, each.key) for each in agent_keys_of(policy)),
                 *((witness_owner(each.name), each.key) for each in policy.log.witnesses),
                 *(("the release key", each.key) for each in policy.release_keys),
                 ("the coordinator", policy.log.key),

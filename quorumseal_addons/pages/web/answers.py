@@ -13,6 +13,7 @@ from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record
 from quorumseal.refusal import Refusal, require
 from quorumseal.rules.blocks import all_blocks
+from quorumseal.rules.terms import is_drill
 from quorumseal.rules.turns import find_passkey_link
 from quorumseal.seams.outlets import OutletHost
 from quorumseal.terminal.words import count_text
@@ -148,7 +149,7 @@ class PageAnswers:
         state = self._reading.state
         frame = PageFrame(
             organisation=state.root.organisation,
-            is_drill=state.terms.drill,
+            is_drill=is_drill(state.policy),
             at=self._reading.at,
             size=state.size,
             shows_quotes=self._settings.behind_sign_in,

@@ -17,6 +17,7 @@ from quorumseal.kernel.policy import Policy, ReleaseKey
 from quorumseal.kernel.signers import Key
 from quorumseal.record.marks import Mark
 from quorumseal.refusal import Refusal
+from quorumseal.rules.notes import require_readable
 from quorumseal.rules.terms import MAX_HOLDERS, MIN_NEEDED_HOLDERS, KeyHolders, Making
 from quorumseal.seams.host import AgentHost, add_host_options, open_host
 from quorumseal.seams.proposals import propose
@@ -51,7 +52,7 @@ def create_in_shares(arguments: Namespace) -> None:
     needed, one_administrator = arguments.needed or 0, arguments.one_administrator or frozenset()
     with open_host(arguments) as host:
         with host.log() as (state, _):
-            plan, former = plan_of(state.root, state.policy), state.terms.holders
+            plan, former = plan_of(state.root, state.policy), require_readable(state.terms).holders
         check_wish(names, needed, one_administrator, state.policy)
         if host.name not in plan.root:
             reason = "Only a member of the root proposes a release key"

@@ -19,6 +19,7 @@ from quorumseal.governance.words import all_of, fingerprint
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
 from quorumseal.record.marks import Mark
+from quorumseal.rules.notes import require_readable
 from quorumseal.rules.policies import all_policies
 from quorumseal.rules.terms import KeyHolders
 from quorumseal.seams.host import AgentHost, open_host
@@ -43,7 +44,10 @@ add_arguments: Final = add_holder_options
 def run(arguments: Namespace) -> int:
     with open_host(arguments) as host:
         with host.log() as (state, history):
-            holders, policies = state.terms.holders, [each.policy for each in all_policies(history)]
+            holders, policies = (
+                require_readable(state.terms).holders,
+                [each.policy for each in all_policies(history)],
+            )
         if holders is None:
             reason = "The policy has no release key in shares, so there is nothing to hand on"
             command = "quorumseal release-key create --help"

@@ -16,6 +16,7 @@ from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.cases import load_case
 from quorumseal.rules.history import History
+from quorumseal.rules.notes import require_readable
 from quorumseal.rules.policies import all_policies
 from quorumseal.rules.standing import Condition, standing_of
 from quorumseal.rules.state import LogState, find_witnessed_status
@@ -77,6 +78,7 @@ class ShareHolder:
         """Answer a question, which may be hostile, or raise a refusal."""
         asked, nonces, self._nonces = read_object(question, HolderQuestion), self._nonces, None
         with self._host.log() as (state, history):
+            require_readable(state.terms)
             if asked.sign and self._made and nonces:
                 return HolderAnswer(part=self._sign(asked.sign, self._made, nonces, state, history))
             if asked.compare:
@@ -167,7 +169,7 @@ def _check_plan(plan: SharingPlan, state: LogState) -> None:
 
 def _check_signers(asked: SigningQuestion, made: SharedKey, state: LogState) -> None:
     """Refuse to sign with others than enough of the holders whom the policy names now, each with one part."""
-    holders, numbers = state.terms.holders, [each.number for each in asked.signers]
+    holders, numbers = require_readable(state.terms).holders, [each.number for each in asked.signers]
     if holders is None or not is_in_use(made, state.policy) or asked.shares != made.digest:
         raise ShareError("this is no share of the policy's release key")
     signers = [each for number, each in enumerate(made.plan.holders, start=1) if number in numbers]

@@ -13,6 +13,7 @@ from quorumseal.governance.holders import agents_of
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key
 from quorumseal.refusal import Refusal, require
+from quorumseal.rules.notes import Unreadable, require_readable
 from quorumseal.rules.policies import all_policies
 from quorumseal.rules.state import LogState
 from quorumseal.seams.calls import AddOnCall
@@ -91,7 +92,7 @@ class Keeper:
         if not self._room.list_present() or not self._host.is_serving:
             return
         with self._host.log() as (state, _):
-            holders = state.terms.holders
+            holders = None if isinstance(state.terms, Unreadable) else state.terms.holders
         if holders is None:
             self._host.report(HOLDING, _HANDING_ON, None)
             return
@@ -105,7 +106,7 @@ class Keeper:
 
     def sign(self, state: LogState, request: str, messages: Sequence[bytes]) -> dict[bytes, bytes]:
         """Return the signatures for one release, or raise an error that names the missing holders."""
-        holders = state.terms.holders
+        holders = require_readable(state.terms).holders
         assert holders is not None  # noqa: S101 - the caller has looked
         due, made = list_holders(state.policy, holders.names), self._find_key(holders.key)
         if made is None:

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from quorumseal.governance.holders import agents_of
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key, load_key
-from quorumseal.rules.terms import terms_of
+from quorumseal.rules.terms import require_terms
 from quorumseal_addons.release_key.shares.group import ShareError
 from quorumseal_addons.release_key.shares.sharing import Holder, SharedKey, SharingPlan, check_dealing
 
@@ -24,13 +24,13 @@ def list_remaining(plan: SharingPlan, policy: Policy) -> tuple[Holder, ...]:
 
 
 def is_in_use(made: SharedKey, policy: Policy) -> bool:
-    holders = terms_of(policy).holders
+    holders = require_terms(policy).holders
     return holders is not None and holders.key == Key.of(made.public_key).id
 
 
 def is_handed_on(plan: SharingPlan, policy: Policy) -> bool:
     """Whether the holders of a plan are those of the policy, by their agents and by number."""
-    holders = terms_of(policy).holders
+    holders = require_terms(policy).holders
     return (holders and (list_holders(policy, holders.names), holders.needed)) == (plan.holders, plan.needed)
 
 

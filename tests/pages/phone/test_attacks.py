@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What coordinators, colleagues, links and other pages may try on a phone."""
 
+import re
 from base64 import b64decode, b64encode
 from collections.abc import Callable
 from typing import Any
@@ -8,10 +9,14 @@ from typing import Any
 import pytest
 
 from quorumseal.kernel.documents import write_payload
+from quorumseal.proofs.strict_json.objects import field_specs
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.findings import Finding, write_findings
 from quorumseal.record.marks import Mark
+from quorumseal.rules.notes import DecisionNotes, RequestNotes
+from quorumseal.rules.terms import Terms
 from quorumseal.value import replace
+from quorumseal_addons.pages.phone.page_file import write_page
 from tests.pages.phone.stage import CHANGED, FAILED, SCRIPT, Phone, Relayed, attach
 from tests.stage.authenticators import PAGE
 from tests.stage.documents import DAY, approval, request, sign, with_digest
@@ -258,3 +263,37 @@ def test_a_tap_that_was_meant_for_another_page_approves_nothing(acme: Relayed, p
         return [before, isHit()]
     }"""
     assert phone.page.evaluate(hit) == [True, False]
+
+
+@pytest.mark.parametrize("document", ["policy", "request"])
+def test_notes_that_the_page_cannot_read_leave_only_reject(
+    document: str, acme: Relayed, phone: Phone
+) -> None:
+    policy, notes = acme.state.policy, RequestNotes(deadline=now() + DAY).to_json()
+    if document == "policy":
+        policy = with_digest(replace(policy, notes={**(policy.notes or {}), "future_setting": True}))
+    else:
+        notes["future_field"] = True
+    asked = request("rita", policy, now(), notes=notes)
+    said = {
+        "root": b64encode(write_payload(acme.state.root)).decode(),
+        "policy": b64encode(write_payload(policy)).decode(),
+        "request": sign(asked, "rita").to_json(),
+        "decisions": [],
+        "state": "open",
+    }
+    headers = {"access-control-allow-origin": PAGE}
+    phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
+    phone.open(asked)
+    assert (phone.buttons, "This page needs an upgrade" in phone.words) == (["Reject…"], True)
+
+
+def test_the_page_knows_the_same_fields_as_the_agents() -> None:
+    page = write_page("https://releases.acme.example").decode()
+    for name, kind in (
+        ("SETTINGS", Terms),
+        ("REQUEST_NOTES", RequestNotes),
+        ("DECISION_NOTES", DecisionNotes),
+    ):
+        (source,) = re.findall(rf"^const {name} = .*?^[]}}]", page, re.DOTALL | re.MULTILINE)
+        assert {field.name for field in field_specs(kind)} <= set(re.findall(r"\w+", source)), name

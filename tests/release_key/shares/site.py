@@ -91,7 +91,7 @@ class Site:
         holders = KeyHolders(
             key=KEY.id, names=names(who), needed=needed, one_administrator=frozenset(), making=making
         )
-        notes = replace(self.office.state.terms, holders=holders).to_json()
+        notes = replace(self.office.terms, holders=holders).to_json()
         self.office.change(notes=notes, release_keys=(ReleaseKey(key=KEY, products=names(products)),))
         self.office.look()
 

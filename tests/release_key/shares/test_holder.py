@@ -87,6 +87,14 @@ def test_a_release_that_is_revoked_meanwhile_gets_no_more_signatures_even_if_tha
     assert raised.value.code == "log.behind"
 
 
+def test_no_holder_signs_under_settings_that_it_cannot_read(site: Site) -> None:
+    request = site.office.release()
+    site.office.change_by_newer_version()
+    site.office.look()
+    with pytest.raises(Refusal, match=r"policy\.unreadable"):
+        signs(site, site.holder(), request)
+
+
 def test_no_holder_signs_by_a_log_that_stands_still(site: Site) -> None:
     later = datetime.now(UTC) + 3 * HOUR
     with pytest.raises(Refusal, match="stands still"):

@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.kernel.statements import Approval
 from quorumseal.record.findings import read_findings
-from quorumseal.rules.notes import Evidence, RequestNotes, decision_notes
+from quorumseal.rules.notes import Evidence, RequestNotes, decision_notes, require_readable
 from quorumseal.value import plain, replace
 from signer_agent.signing.statements import attach
 from tests.stage.documents import ARTIFACT, DAY, GOOD, names, need, rule, subject
@@ -45,7 +45,7 @@ def test_an_approval_signs_the_findings_that_were_shown(people: People) -> None:
     people.run("rita", f"{START} --evidence {ARTIFACT}")
     answer = people.run("alice", f"{APPROVE} --yes --json")
     signed = read_findings(
-        people.link.attachments[decision_notes(approval_of(people)).findings or ""].content
+        people.link.attachments[require_readable(decision_notes(approval_of(people))).findings or ""].content
     )
     assert [each.code for each in signed] == ["evidence", "same-bytes"]
     assert answer.json["findings"] == plain(signed)
@@ -134,7 +134,7 @@ def test_who_names_files_does_not_approve_a_revocation(people: People) -> None:
         ({"version": "2.0", "lifts": frozenset({"sha256:" + "1" * 64})}, "request.lifts"),
         ({"action": "revoke", "artifacts": (subject(content=b"2.0"),)}, "request.foreign_bytes"),
         ({"version": "2.0", "artifacts": (subject(".ssh/id_ed25519"),)}, "request.name_ends"),
-        ({"version": "2.0", "notes": {"deadline": "never", "reason": "hidden"}}, "format.malformed"),
+        ({"version": "2.0", "notes": {"deadline": "never", "reason": "hidden"}}, "statement.unreadable"),
     ],
 )
 def test_a_request_that_only_a_lying_coordinator_logs_is_refused(

@@ -16,9 +16,9 @@ pytestmark = pytest.mark.slow
 def revoke_dan(office: Office, good_until: str) -> None:
     stolen = RevokedKey(id=key("dan").id, good_until=good_until)
     others = tuple(each for each in office.state.policy.signers if each.name != "dan")
-    agents = tuple(each for each in office.state.terms.agents if each.name != "dan")
+    agents = tuple(each for each in office.terms.agents if each.name != "dan")
     office.change(
-        signers=others, revoked_keys=(stolen,), notes=replace(office.state.terms, agents=agents).to_json()
+        signers=others, revoked_keys=(stolen,), notes=replace(office.terms, agents=agents).to_json()
     )
 
 

@@ -53,7 +53,8 @@ function* drawVerdicts(task, warnings) {
   if (action == 'revoke') yield verdict('stop', 'This cannot be undone', `${refusal} once they have the new status file.`)
   if (action == 'hold') yield verdict('stop', 'This stops it for a while', `${refusal} for up to ${lasts}.`)
   if (action == 'break-glass') yield verdict('warning', 'An emergency release by fewer people', `It counts for up to ${lasts}. A phone cannot approve it.`)
-  if (task.flaws.length) yield verdict('alarm', 'This cannot be approved here', 'What the coordinator sent does not hold up. Tell your colleagues.')
+  if (task.flaws.includes(UPGRADE)) yield verdict('alarm', 'This cannot be approved here', 'This page needs an upgrade. You can still reject.')
+  else if (task.flaws.length) yield verdict('alarm', 'This cannot be approved here', 'What the coordinator sent does not hold up. Tell your colleagues.')
   else if (warnings.length && action != 'break-glass') {
     const despite = namesOf(looksAt(task).filter(each => foundIn(each).some(isWarning)))
     yield verdict(warnings[0].mark, `${countOf(warnings.length, 'warning')}. Ask before you approve`,

@@ -20,6 +20,20 @@ const REQUEST = {
   artifacts: listOf({name: /^.{1,512}$/su, digest: {sha256: /^[0-9a-f]{64}$/}, uri: optional(/^[!-~]{1,2048}$/)}, 1000),
   waivers: listOf(NAME, Infinity), lifts: listOf(DIGEST, Infinity), notes: () => true,
 }
+/** The notes that this version can read. The page approves nothing under other notes, but it still rejects. */
+const REQUEST_NOTES = optional({
+  deadline: INSTANT, supersedes: optional(DIGEST), reason: optional(DIGEST), download: optional(/^[!-~]{1,2048}$/),
+  evidence: listOf({name: /^.{1,512}$/su, attachment: DIGEST}, Infinity),
+})
+const DECISION_NOTES = optional({
+  findings: optional(DIGEST), reason: optional(DIGEST), organisation: optional(NAME), product: optional(NAME),
+})
+/** The page uses no setting's value. Agents check the values, and a passkey counts only beside an agent's approval. */
+const SETTINGS = [
+  'accounts', 'agents', 'at_once', 'break_glass_per_quarter', 'calendar', 'deadline', 'drill', 'holders', 'jobs',
+  'max_extensions', 'report_within_seconds', 'sources', 'turns', 'unblocks', 'veto_window_seconds',
+]
+const UPGRADE = 'This page cannot read all of the request or the policy. Ask its operator to upgrade the page'
 
 const writePayload = (kind, predicate, subject = NOTHING) =>
   utf8(canonical({_type: IN_TOTO, predicateType: typeOf(kind), subject, predicate}))
@@ -65,9 +79,10 @@ async function openDecision(answer, envelope, digest, policy) {
   const kind = ['approval', 'rejection'].find(each => typeOf(each) == predicateType)
   const key = kind && said.request == digest && await findSigningKey(policy, said.signer, envelope)
   if (!key) return null
-  const signer = policy.signers.find(each => each.name == said.signer), {findings, reason} = said.notes ?? {}
+  const signer = policy.signers.find(each => each.name == said.signer), isReadable = fits(said.notes, DECISION_NOTES)
+  const {findings, reason} = isReadable && said.notes || {}
   return {
-    kind, name: signer.name, isMachine: signer.machine, byPasskey: key.scheme == PASSKEY,
+    kind, isReadable, name: signer.name, isMachine: signer.machine, byPasskey: key.scheme == PASSKEY,
     roles: signer.roles.filter(role => said.roles.includes(role)),
     findings: findings ? await findAttachment(answer, findings) : new Uint8Array(), wrote: await findText(answer, reason),
   }
@@ -88,7 +103,9 @@ async function openTask(answer, digest, name) {
   const decisions = opened.filter(Boolean), why = await findText(answer, request.notes?.reason)
   const isSigned = await findSigningKey(policy, request.signer, answer.request) && !opened.includes(null)
   const withheld = decisions.filter(each => !each.byPasskey && (each.findings === null || each.wrote === null))
+  const knowsSettings = Object.keys(policy.notes ?? {}).every(setting => SETTINGS.includes(setting)) && !Object.keys(root.notes ?? {}).length
   const flaws = [
+    ...fits(request.notes, REQUEST_NOTES) && (knowsSettings || request.action == 'hold') ? [] : [UPGRADE],
     ...isSigned ? [] : ['A signature is false, or this browser is too old to check it'],
     // The page knows no newer policy, and those who have left could date a commit back.
     ...request.action == 'release' && new Date(policy.expires) <= new Date() ? ['Its policy has expired'] : [],

@@ -33,10 +33,10 @@ function looksAt(task) {
 }
 
 /** What one machine has proved is its owner's word here: the page draws ✓ only for what it has checked. */
-function foundIn({kind, findings}) {
+function foundIn({kind, findings, isReadable}) {
   const file = findings && readJson(findings)
   if (fits(file, FINDINGS)) return file.findings.map(each => each.mark == 'proved' ? {...each, mark: 'claim'} : each)
-  return kind == 'approval' ? [finding('findings-missing', 'alarm', 'What was found is missing, or cannot be read')] : []
+  return kind == 'approval' || !isReadable ? [finding('findings-missing', 'alarm', 'What was found is missing, or cannot be read')] : []
 }
 
 function* findOnThisPhone(task) {

@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the commands of an agent do after a newer version has signed something that it cannot read."""
+
+import pytest
+
+from quorumseal.kernel.statements import Rejection
+from quorumseal.rules.cases import Ending
+from quorumseal.rules.notes import RequestNotes
+from tests.stage.documents import ARTIFACT, DAY
+from tests.stage.keys import key
+from tests.stage.office import TERMS
+from tests.stage.people import People
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize(
+    ("who", "command"),
+    [
+        ("rita", f"start widget@3.0 {ARTIFACT}"),
+        ("rita", f"break-glass widget@3.0 {ARTIFACT} --why Urgent."),
+        ("rita", "revoke widget@0.9 --why Broken."),
+        ("rita", "extend widget@1.0 --deadline 1d"),
+        ("alice", "approve widget@1.0 --despite unreadable --why Hurry."),
+        ("alice", "policy edit --renew"),
+        ("alice", "policy sign"),
+    ],
+)
+def test_a_command_that_grants_something_asks_for_an_upgrade(people: People, who: str, command: str) -> None:
+    people.office.release("0.9")
+    people.office.change_by_newer_version()
+    people.force()
+    answer = people.refused(who, f"{command} --yes")
+    assert (answer.code, people.link.proposals) == ("policy.unreadable", [])
+    assert "Upgrade Quorumseal on this machine" in answer.text
+
+
+def test_reading_and_emergency_commands_still_work(people: People) -> None:
+    people.office.release("0.9")
+    people.office.change_by_newer_version()
+    people.force()
+    assert "cannot read the policy's settings" in people.run("carol", "list").text
+    assert "This version cannot read them" in people.run("carol", "policy show").text
+    assert "this review is incomplete" in people.run("carol", "review widget@1.0").text
+    people.run("carol", "reject widget@1.0 --why Unknown. --yes")
+    assert people.cases()[-1].ending is Ending.REJECTED
+
+    people.run("rita", "hold widget@0.9 --why Suspicious. --yes")
+    for name in ("alice", "carol"):
+        people.run(name, "approve widget@0.9 --yes")
+    assert people.cases("0.9")[-1].is_witnessed
+
+    for name in ("alice", "bob"):
+        people.run(name, "key block dan --yes")
+    assert key("dan/witness").id in people.office.state.blocked
+
+
+def test_a_request_with_unreadable_notes_can_be_read_and_rejected_but_not_approved(people: People) -> None:
+    people.force(notes=RequestNotes(deadline=people.office.now + DAY).to_json() | {"future_field": 1})
+    assert "this review is incomplete" in people.run("carol", "review widget@1.0").text
+    assert people.refused("carol", "approve widget@1.0 --yes").code == "statement.unreadable"
+    people.run("carol", "reject widget@1.0 --why Unknown. --yes")
+
+
+def test_a_colleagues_unreadable_notes_are_an_alarm_that_does_not_stop_the_release(people: People) -> None:
+    request = people.office.ask()
+    people.office.declare(
+        Rejection, "bob", request=request.digest, roles=frozenset(), notes={"future_field": 1}
+    )
+    assert "cannot read the signed notes" in people.run("alice", "show widget@1.0").text
+    for name in ("alice", "carol"):
+        people.paste(name, people.refused(name, "approve widget@1.0 --yes"))
+    assert people.cases()[-1].is_committed
+
+
+def test_an_unreadable_proposal_is_not_passed_over_in_silence(people: People) -> None:
+    people.link.proposals.append(people.office.propose("bob", notes=TERMS.to_json() | {"future_setting": 1}))
+    assert "Upgrade Quorumseal to sign it" in people.run("alice", "policy show").text
