@@ -15,7 +15,7 @@ from quorumseal.rules.notes import Extension, RequestNotes
 from tests.audit.desk import AuditedOffice, ask, check
 from tests.stage.documents import DAY, HOUR, MINUTE, approval, rejection, sign, subject
 from tests.stage.keys import secret
-from tests.stage.office import ROLES
+from tests.stage.office import ROLES, witnessed_log
 from tests.stage.table import for_each_row
 
 
@@ -151,6 +151,18 @@ ATTACKS = [
     (lambda o: o.force("commit", None, force_approvals(o, o.ask())), "status", "withheld a status entry"),
     (skip_daily_status, "status", "withheld a status entry"),
 ]
+
+
+@pytest.mark.slow
+def test_hourly_status_entries_are_no_breach_and_only_the_daily_one_is_demanded() -> None:
+    office = AuditedOffice(log=witnessed_log("alice ci"))
+    for _ in range(48):
+        office.wait(HOUR)
+        office.look("ci")
+    office.now += 5 * HOUR
+    office.ask()
+    assert sum(logged.entry.type == "status" for logged in office.store.entries) == 49
+    assert check(office).exit == 0
 
 
 @pytest.mark.slow

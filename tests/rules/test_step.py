@@ -13,8 +13,8 @@ from quorumseal.rules.history import Logged, MemoryStore
 from quorumseal.rules.notes import Reminder
 from quorumseal.rules.step import Step, has_arrived, next_change
 from tests.kernel.answers import TICK, answer
-from tests.stage.documents import DAY, MINUTE, START, approval, sign
-from tests.stage.office import ROLES, Office
+from tests.stage.documents import DAY, HOUR, MINUTE, START, approval, sign
+from tests.stage.office import ROLES, Office, witnessed_log
 
 
 def written(office: Office, start: int = 0) -> str:
@@ -30,6 +30,19 @@ def test_a_status_follows_each_policy_each_commit_and_each_quiet_day() -> None:
     assert written(office, 8) == ""
     office.wait(TICK)
     assert written(office, 8) == "status"
+
+
+@pytest.mark.parametrize(("witnesses", "interval"), [("alice ci", HOUR), ("alice bob", DAY)])
+def test_a_status_is_logged_hourly_only_if_a_machine_is_a_witness(
+    witnesses: str, interval: timedelta
+) -> None:
+    office = Office(log=witnessed_log(witnesses))
+    for size in (2, 3):
+        assert next_change(office.state) == office.now + interval
+        office.wait(interval - TICK)
+        assert written(office, size) == ""
+        office.wait(TICK)
+        assert written(office, size) == "status"
 
 
 def test_a_status_is_renewed_only_once_the_last_is_too_old() -> None:
