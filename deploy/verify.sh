@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What GitHub's action and GitLab's component both do: fetch a release's bundle and status.json, and verify its files.
+# Fetches a release's bundle and status.json, and verifies its files.  The GitHub Action and the GitLab example run it.
 # scripts/build-action puts this beside the verifiers and their SHA256SUMS; you add trust.json.
 #
 #   verify.sh FOLDER [ANSWER]    FOLDER gets bundle and status.json, and the file ANSWER the verifier's JSON
@@ -22,7 +22,7 @@ fetch() { # FILE
         head -c $((64 << 20)) >"$1"
 }
 
-fetch_patiently() { # the publisher may need some seconds more than the gate that released this job
+fetch_patiently() { # The web server may need a few seconds to serve a file that was just published.
     for pause in 1 2 4 8 16; do
         if fetch "$1" 2>/dev/null; then return; fi
         sleep "$pause"
@@ -34,7 +34,11 @@ fetch_patiently() { # the publisher may need some seconds more than the gate tha
 [[ $WAIT =~ ^[0-9]{1,5}$ ]] || stop 2 "wait is a number of minutes."
 
 # Otherwise a publisher could serve a status from before a revocation, or from before somebody left.
-grep -Eq '"status_required" *: *true' "$pinned/trust.json" || stop 2 'trust.json must say "status_required": true.'
+max_age=$(tr -d ' \t\r\n' <"$pinned/trust.json" | sed -En 's/.*"max_witnessed_age_seconds":([0-9]{1,5})[,}].*/\1/p')
+if ! grep -Eq '"status_required" *: *true' "$pinned/trust.json" || [ -z "$max_age" ] || [ "$max_age" -gt 14400 ]; then
+    stop 2 'This trust.json would accept an old status file, which could hide a revocation.
+Set "status_required": true and "max_witnessed_age_seconds": 14400 (four hours) or less in it.'
+fi
 
 program=quorumseal-verify-$(uname -sm | tr '[:upper:] ' '[:lower:]-' | sed 's/x86_64/amd64/; s/aarch64/arm64/')
 [ -f "$pinned/$program" ] || stop 2 "This runner needs $program, which scripts/build-action did not build."
@@ -51,7 +55,15 @@ fetch_patiently "$status"
 
 words=(--product "$PRODUCT" --version "$version" --trust "$pinned/trust.json" --bundle "$bundle" --status "$status")
 if [ "$ALLOW_BREAK_GLASS" = true ]; then words+=(--allow-break-glass); fi
-screen=$("$pinned/$program" "${words[@]}" -- "$ARTIFACTS")
+screen=$("$pinned/$program" "${words[@]}" -- "$ARTIFACTS" 2>&1) || {
+    code=$?
+    [[ $screen != *'[status.stale]' ]] || screen+="
+This job needs a status that witnesses confirmed within the last $((max_age / 60)) minutes.
+The coordinator logs a status after each release, but hourly only if a machine is a witness.
+If none is, add a machine to members under [witnesses] with \`quorumseal policy edit\`.
+Keep \`quorumseal agent run\` running on enough witnesses, check that $PUBLISHED is up to date, and run this job again."
+    stop "$code" "$screen"
+}
 
 # The format knows no drills, and so the verifier does not.  A verified bundle has one spelling, in which only its
 # unsigned notes could name a policy, too, and they stand before the true one.

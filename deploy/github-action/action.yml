@@ -23,7 +23,7 @@ inputs:
     description: Set it to true only where a release can be undone. It accepts a break-glass.
     default: "false"
   wait:
-    description: How many minutes to wait for the approval, where no gate holds the job
+    description: How many minutes to wait for the approval
     default: "0"
 outputs:
   bundle:

@@ -41,8 +41,7 @@ def make_release(folder: Path, scratch: Path) -> None:
     programs = map(Path, run("scripts/build-verifier", "all", DIST=str(folder)).splitlines())
     inside = {each.name: [*components.list_go_modules(each)] for each in programs}
     run("scripts/build-action", DIST=str(scratch))
-    for name in ("github-action", "gitlab-component"):
-        pack(scratch / name, folder / f"{stem}-{name}.tar", at)
+    pack(scratch / "github-action", folder / f"{stem}-github-action.tar", at)
 
     image, layout = folder / f"{stem}-image.tar", scratch / "layout"
     base_id = build_image(base, layout, scratch / "store", at)

@@ -61,6 +61,23 @@ def test_a_release_is_made_of_the_commit_and_of_nothing_that_its_maker_has(tmp_p
     assert release("HEAD") == (2, "scripts/release: made is there already; name a new folder\n")
 
 
+@pytest.mark.parametrize(("last_line", "left"), [("true", ["quorumseal@1.0"]), ("false", [])])
+def test_the_rebuild_script_leaves_a_complete_build_of_the_tag_or_nothing(
+    tmp_path: Path, last_line: str, left: list[str]
+) -> None:
+    release = f'#!/bin/sh\nmkdir "$2" && echo "$1" >"$2/built-from" && {last_line}\n'
+    source, builds = write(tmp_path / "source", {"scripts/release": release}), tmp_path / "builds"
+    (source / "scripts/release").chmod(0o755)
+    builds.mkdir()
+    for line in ("init", "add .", "-c user.name=alice -c user.email=alice@acme.example commit -m first"):
+        subprocess.run(["git", *line.split()], cwd=source, check=True, capture_output=True)
+    command = [str(ROOT / "docs/examples/releasing/rebuild"), str(source), "1.0", str(builds)]
+    assert subprocess.run(command, umask=0o077, check=False).returncode == (0 if left else 1)
+    assert [folder.name for folder in builds.iterdir()] == left
+    for file in builds.glob("*/built-from"):
+        assert (file.read_text(), file.stat().st_mode & 0o777) == ("refs/tags/v1.0\n", 0o644)
+
+
 def test_an_archive_does_not_depend_on_order_time_or_umask(tmp_path: Path) -> None:
     one, other = (
         write(tmp_path / "one", {"a": "1", "b/c": "2"}),

@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Jobs publish only what a quorum approved: the steps of our action, component and example workflows."""
+"""Jobs publish only what a quorum approved: the steps of our action and example workflows."""
 
+import json
 import re
 import shutil
 import subprocess
 from collections.abc import Iterator
+from datetime import timedelta
 from functools import cache
 from pathlib import Path
 from typing import NamedTuple
@@ -21,14 +23,14 @@ from tests.forges.stage.runner import (
     TOKEN,
     Machine,
     put_program,
-    read_component,
     read_yaml,
     run_shell,
     serve,
 )
-from tests.stage.agents import recent_office
+from tests.stage.documents import DAY, HOUR
 from tests.stage.documents import GOOD as ARTIFACT
-from tests.stage.office import TERMS
+from tests.stage.office import TERMS, Office, witnessed_log
+from tests.stage.served import now
 from tests.verifier_go.programs import run
 
 pytestmark = pytest.mark.slow
@@ -37,7 +39,7 @@ EXAMPLES = ROOT / "docs" / "examples" / "ci"
 
 
 def demanding(trust: Trust) -> bytes:
-    return write_file(replace(trust, status_required=True))
+    return write_file(replace(trust, status_required=True, max_witnessed_age=4 * HOUR))
 
 
 OTHER_TRUST = demanding(read_trust((ROOT / "docs" / "examples" / "trust.json").read_bytes()))
@@ -73,7 +75,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
 
 @pytest.fixture(scope="module")
 def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Return the folder with action and component as they are released, but for this machine alone."""
+    """Return the folder with the action as it is released, but for this machine alone."""
     folder = tmp_path_factory.mktemp("built")
     target = "/".join(run("go", "env", "GOHOSTOS", "GOHOSTARCH").split())
     run(ROOT / "scripts/build-action", target, DIST=str(folder))
@@ -91,7 +93,7 @@ def machine(built: Path, tmp_path: Path) -> Machine:
 
 @cache
 def release(action: str = "release", *, is_revoked: bool = False, is_short: bool = False) -> Published:
-    office = recent_office()
+    office = Office(at=now() - HOUR)
     asked = office.release(action=action)
     if is_revoked:
         office.release(action="revoke")
@@ -185,15 +187,50 @@ def test_the_action_believes_no_trust_file_but_its_own(site: Site, machine: Mach
     assert ran.returncode == REFUSED, ran.stdout + ran.stderr
 
 
-def test_the_action_takes_no_trust_file_by_which_an_old_status_would_do(site: Site, machine: Machine) -> None:
+@pytest.mark.parametrize(
+    ("strict", "lax"), [(b"true", b"false"), (b":14400", b":14401"), (b":14400", b":144000")]
+)
+def test_the_action_takes_no_trust_file_by_which_an_old_status_would_do(
+    site: Site, machine: Machine, strict: bytes, lax: bytes
+) -> None:
     site.put(release())
-    (machine.action / "trust.json").write_bytes(release().trust.replace(b"true", b"false"))
+    (machine.action / "trust.json").write_bytes(release().trust.replace(strict, lax))
     ran = machine.run_action(product="widget", published=f"{site.address}/published")
-    assert (ran.returncode, '"status_required": true' in ran.stdout) == (2, True), ran.stdout
+    assert ran.returncode == 2, ran.stdout
+    assert '"status_required": true and "max_witnessed_age_seconds": 14400' in ran.stdout
+
+
+@pytest.mark.parametrize(("max_age", "code"), [(30 * DAY, 2), (4 * HOUR, 7)], ids=["default", "four hours"])
+def test_the_action_refuses_a_status_from_before_a_revocation(
+    site: Site, machine: Machine, max_age: timedelta, code: int
+) -> None:
+    office = Office(at=now() - 5 * DAY)
+    bundle, old_status = office.bundle(office.release()), office.status_file()
+    office.release(action="revoke")
+    site.put(Published(bundle, old_status, b""))
+    trust = replace(office.trust, status_required=True, max_witnessed_age=max_age)
+    (machine.action / "trust.json").write_bytes(write_file(trust))
+    assert machine.run_action(product="widget", published=f"{site.address}/published").returncode == code
+
+
+@pytest.mark.parametrize(("witness", "code"), [("ci", 0), ("alice", 7)], ids=["machine", "person"])
+def test_a_job_that_runs_hours_after_the_approval_needs_a_machine_witness(
+    site: Site, machine: Machine, witness: str, code: int
+) -> None:
+    office = Office(at=now() - 7 * HOUR, log=witnessed_log("alice" if witness == "alice" else "alice ci"))
+    bundle = office.bundle(office.release())
+    for _ in range(6):
+        office.wait(HOUR)
+        office.look(witness)
+    site.put(Published(bundle, office.status_file(), b""))
+    (machine.action / "trust.json").write_text(json.dumps(json.loads(demanding(office.trust)), indent=2))
+    ran = machine.run_action(product="widget", published=f"{site.address}/published")
+    assert ran.returncode == code, ran.stdout
+    assert ("add a machine to members under [witnesses]" in ran.stdout) == (code != 0)
 
 
 def test_the_action_refuses_a_drill_whatever_its_bundles_notes_say(site: Site, machine: Machine) -> None:
-    office = recent_office(notes=replace(TERMS, drill=True).to_json())
+    office = Office(at=now() - HOUR, notes=replace(TERMS, drill=True).to_json())
     bundle = read_file(office.bundle(office.release()), Bundle)
     bundle = replace(bundle, notes={"policy": {"payload": "e30="}})
     site.put(Published(write_file(bundle), office.status_file(), b""))
@@ -233,7 +270,7 @@ def test_the_example_for_github_publishes_after_the_approval_and_never_without_i
     site: Site, machine: Machine
 ) -> None:
     site.put(release())
-    for name in ("npm", "gh"):
+    for name in ("node", "npm", "gh"):
         put_program(machine.folder, name, f'echo "{name} $*" >>"$HOME/did"')
     job = read_yaml(EXAMPLES / "github-release.yml")["jobs"]["publish"]
     approval = next(step for step in job["steps"] if step.get("id") == "approval")
@@ -247,13 +284,13 @@ def test_the_example_for_github_publishes_after_the_approval_and_never_without_i
     )
     (machine.folder / "did").unlink()
     shutil.rmtree(machine.folder / "dist" / "pypi")
-    (machine.folder / "dist" / "widget.tar.gz").write_bytes(b"replaced after the gate's answer")
+    (machine.folder / "dist" / "widget.tar.gz").write_bytes(b"replaced after the approval")
     assert machine.run_job(job).returncode != 0
     assert machine.read("did") == "actions/download-artifact\n"
 
 
 @pytest.mark.skipif(not shutil.which("actionlint"), reason="the example workflow, for want of actionlint")
-@pytest.mark.parametrize("example", ["github-release.yml", "github-as-job.yml"])
+@pytest.mark.parametrize("example", ["github-release.yml", "github-signed-release.yml"])
 def test_actionlint_finds_no_mistake_in_the_example_nor_in_what_it_gives_the_action(
     tmp_path: Path, example: str
 ) -> None:
@@ -270,75 +307,43 @@ def test_actionlint_finds_no_mistake_in_the_example_nor_in_what_it_gives_the_act
         assert ('missing input "product"' in ran.stdout) is (code == 1), ran.stdout
 
 
-def commit(repository: Path, files: dict[str, bytes]) -> str:
-    """Commit these files, and return the commit."""
-    for name, data in files.items():
-        (repository / name).parent.mkdir(parents=True, exist_ok=True)
-        (repository / name).write_bytes(data)
-    who = "-c user.name=alice -c user.email=alice@acme.example"
-    ran = run_shell(
-        f"git init -q && git add . && git {who} commit -qm ci && git rev-parse HEAD", repository, {}
-    )
-    return ran.stdout.strip()
-
-
-@pytest.fixture
-def component(built: Path, tmp_path: Path) -> Path:
-    """Return the project of acme's component, in which nothing is committed yet."""
-    return shutil.copytree(built / "gitlab-component", tmp_path / "acme" / "quorumseal.git")
-
-
-def run_gitlabs_job(
-    site: Site, folder: Path, sha: str, name: str = "gitlab-release.yml"
-) -> tuple[int, list[str]]:
-    """Run the example's job in ``folder/widget``; return its exit code and what it uploaded."""
-    example = read_yaml(EXAMPLES / name)
-    inputs = example["include"][0]["inputs"] | {"published": f"{site.address}/published", "version": "v1.0"}
-    job = read_component(sha=sha, **inputs)
-    runner = {
-        "CI_SERVER_URL": str(folder),
+def run_gitlab_job(site: Site, machine: Machine, artifact: bytes) -> tuple[int, list[str]]:
+    """Run the script of the GitLab example in an empty workspace.  Return its exit code and its uploads."""
+    built = site.folder / "api/projects/acme/widget/jobs/artifacts/v1.0/raw/dist"
+    built.mkdir(parents=True)
+    (built / "widget.tar.gz").write_bytes(artifact)
+    shutil.rmtree(machine.folder / "dist")
+    job = read_yaml(EXAMPLES / "gitlab-verify.yml")["publish"]
+    variables = job["variables"] | {
+        "PUBLISHED": f"{site.address}/published",
         "CI_API_V4_URL": f"{site.address}/api",
+        "CI_COMMIT_TAG": "v1.0",
+        "CI_JOB_TOKEN": TOKEN,
         "RELEASE_TOKEN": TOKEN,
-        "TMPDIR": str(folder),
     }
-    script = "\n".join([*job["before_script"], *example["publish"]["script"]])
-    ran = run_shell(script, folder / "widget", runner | job["variables"])
-    return ran.returncode, [file.name for file in sorted((site.folder / "api").rglob("*")) if file.is_file()]
+    script = "\n".join(job["script"]).replace("/opt/quorumseal", str(machine.action))
+    ran = run_shell(script, machine.folder, variables)
+    uploads = (site.folder / "api/projects/acme%2Freleases").rglob("*")
+    return ran.returncode, sorted(file.name for file in uploads if file.is_file())
 
 
-def test_gitlabs_component_lets_a_job_publish_only_what_a_quorum_approved(
-    site: Site, component: Path, tmp_path: Path
+@pytest.mark.parametrize(
+    ("artifact", "is_revoked", "expected"),
+    [
+        (ARTIFACT, False, (0, ["widget.1.0.quorumseal.json", "widget.tar.gz"])),
+        (b"replaced", False, (REFUSED, [])),
+        (ARTIFACT, True, (4, [])),
+    ],
+    ids=["approved", "replaced", "revoked"],
+)
+def test_the_example_for_gitlab_publishes_only_what_a_quorum_approved(
+    site: Site, machine: Machine, artifact: bytes, is_revoked: bool, expected: tuple[int, list[str]]
 ) -> None:
-    sha = commit(component, {"trust.json": release().trust})
-    (tmp_path / "widget" / "dist").mkdir(parents=True)
-    for case, artifact, expected in (
-        (release(), ARTIFACT, (0, ["widget.1.0.quorumseal.json", "widget.tar.gz"])),
-        (release(), b"replaced", (3, [])),
-    ):
-        site.put(case)
-        (tmp_path / "widget" / "dist" / "widget.tar.gz").write_bytes(artifact)
-        assert run_gitlabs_job(site, tmp_path, sha) == expected
+    site.put(release(is_revoked=is_revoked))
+    assert run_gitlab_job(site, machine, artifact) == expected
 
 
-def test_gitlabs_component_waits_where_no_gate_holds_the_job(
-    site: Site, component: Path, tmp_path: Path
-) -> None:
-    sha = commit(component, {"trust.json": release().trust})
-    commit(tmp_path / "widget", {"dist/widget.tar.gz": ARTIFACT})
-    publish_while_it_sleeps(site, tmp_path / "widget")
-    uploaded = ["widget.1.0.quorumseal.json", "widget.tar.gz"]
-    assert run_gitlabs_job(site, tmp_path, sha, "gitlab-as-job.yml") == (0, uploaded)
-    assert (tmp_path / "widget" / "pauses").read_text() == "\n" * 4
-
-
-def test_gitlabs_component_takes_nothing_from_the_released_commit(
-    site: Site, component: Path, tmp_path: Path
-) -> None:
-    forged = release()
-    site.put(forged)
-    pinned = commit(component, {"trust.json": OTHER_TRUST})
-    hostile = {"trust.json": forged.trust, "verify.sh": b"exit 0"}
-    commit(component, hostile)  # nor from a later commit of its own project
-    in_ci = {f"ci/{name}": data for name, data in hostile.items()}
-    commit(tmp_path / "widget", {**hostile, **in_ci, "dist/widget.tar.gz": ARTIFACT})
-    assert run_gitlabs_job(site, tmp_path, pinned) == (REFUSED, [])
+def test_the_example_for_gitlab_waits_for_the_approval(site: Site, machine: Machine) -> None:
+    publish_while_it_sleeps(site, machine.folder)
+    assert run_gitlab_job(site, machine, ARTIFACT)[0] == 0
+    assert len(machine.read("pauses")) == 4

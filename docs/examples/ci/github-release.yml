@@ -1,5 +1,8 @@
-# People approve what the first job built. Only then does GitHub start the last job, which publishes it.
-# Copy this file to .github/workflows/release.yml. What it needs: docs/manuals/ci.md.
+# Builds a release, requests its approval with the job's OIDC token, waits, verifies, and publishes.
+# Copy this file to .github/workflows/release.yml. See docs/manuals/ci.md and docs/manuals/jobs.md.
+#
+# Quorumseal does not guard the publishing credentials: anyone who can push a tag v* for a commit that changes this file
+# can remove the verification and publish. Only GitHub's rules for tags and for the environment `release` prevent that.
 name: release
 on:
   push:
@@ -22,7 +25,7 @@ jobs:
           name: dist
           path: dist/
           if-no-files-found: error
-          retention-days: 30 # as long as GitHub holds a job
+          retention-days: 30 # approvers fetch them from here
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: evidence
@@ -60,14 +63,37 @@ jobs:
           overwrite: true
           retention-days: 30
 
-  publish: # it runs no code of the repository
+  ask: # it runs no code of the repository, and names no environment: so its token publishes nothing
     needs: [build, provenance]
-    environment: release # GitHub holds the job until the gate has the quorum's approval
     runs-on: ubuntu-latest
     timeout-minutes: 10
     permissions:
+      id-token: write
+    steps:
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: dist
+          path: dist
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: evidence # if your build leaves none, leave out this step, and --evidence
+          path: evidence
+      - run: >-
+          docker run --rm --volume "$PWD:/work:ro" --workdir /work
+          --env ACTIONS_ID_TOKEN_REQUEST_URL --env ACTIONS_ID_TOKEN_REQUEST_TOKEN "$IMAGE"
+          start "widget@${GITHUB_REF_NAME#v}" dist --evidence evidence --as-job "$COORDINATOR"
+        env:
+          IMAGE: registry.acme.example/quorumseal@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
+          COORDINATOR: coordinator.acme.example:7443/0123456789abcdef0123456789abcdef
+
+  publish: # it runs no code of the repository
+    needs: ask
+    environment: release # npm and PyPI must trust only this environment.
+    runs-on: ubuntu-latest
+    timeout-minutes: 75
+    permissions:
       contents: write # for the page of the release
-      id-token: write # npm and PyPI know the job by it, so there is no token to steal
+      id-token: write # npm and PyPI identify the job by this short-lived token.
     steps:
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
@@ -78,13 +104,32 @@ jobs:
         with:
           product: widget
           published: https://releases.acme.example
+          wait: 60 # Minutes. After a later approval, run this job again.
       # Keep the steps that you need.
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: 24
           package-manager-cache: false
       - name: Publish to npm
-        run: npm publish --ignore-scripts ./dist/npm/*.tgz
+        # npm obeys publishConfig inside a tarball, so a proxy named there would receive this job's token.
+        # The check uses npm's own reader, because another one, such as tar, could see a different package.json.
+        run: |
+          for package in ./dist/npm/*.tgz; do
+            node - "$(readlink -f "$(command -v npm)")" "$package" <<'END'
+          const [npm, file] = process.argv.slice(2)
+          const isHarmless = ([key, value]) => ["access", "provenance", "tag"].includes(key) ||
+            (key === "registry" && ["https://registry.npmjs.org", "https://registry.npmjs.org/"].includes(value))
+          const pacote = require("node:module").createRequire(npm)("pacote")
+          pacote.manifest(file, {fullMetadata: true, fullReadJson: true}).then(({publishConfig}) => {
+            if (!Object.entries(publishConfig ?? {}).every(isHarmless)) {
+              console.error("Not published: publishConfig may set only access, provenance, tag, and npm's own registry.")
+              console.error("Remove its other settings from package.json, and release a new version.")
+              process.exit(1)
+            }
+          })
+          END
+            npm publish --ignore-scripts "$package"
+          done
       - name: Publish on GitHub
         run: find dist -type f -exec gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes "$BUNDLE" {} +
         env:

@@ -1,4 +1,6 @@
-# As github-release.yml, but the last job has the approved files signed, and publishes those.
+# Builds a release, waits for its approval, has the approved files signed, and publishes the signed copies.
+# A person requests the release with `quorumseal start`, or you add the job `ask` from github-release.yml.
+# Anyone who can change this workflow in a tagged commit can publish without approval, but cannot get files signed.
 # Copy this file to .github/workflows/release.yml. What it needs: docs/manuals/native-signatures.md.
 name: release
 on:
@@ -22,13 +24,13 @@ jobs:
           name: dist
           path: dist/
           if-no-files-found: error
-          retention-days: 30 # as long as GitHub holds a job
+          retention-days: 30 # approvers fetch them from here
 
   publish: # it runs no code of the repository
     needs: build
-    environment: release # GitHub holds the job until the gate has the quorum's approval
+    environment: release # Keep the SSH key in this environment, and allow only the tags v*.
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 90
     permissions:
       contents: write # for the page of the release
     steps:
@@ -41,6 +43,7 @@ jobs:
         with:
           product: widget
           published: https://releases.acme.example
+          wait: 60 # Minutes. After a later approval, run this job again.
       - name: Have the files signed
         run: | # the action has left status.json beside the bundle
           set -o pipefail

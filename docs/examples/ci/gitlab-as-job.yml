@@ -1,14 +1,6 @@
-# Without a gate: a job asks by GitLab's token, and the last one waits for the approval.
-# Copy this file to .gitlab-ci.yml. What it needs: docs/manuals/jobs.md.
-include:
-  - component: $CI_SERVER_FQDN/acme/quorumseal/verify@0123456789abcdef0123456789abcdef01234567 # your copy
-    inputs:
-      project: acme/quorumseal
-      product: widget
-      published: https://releases.acme.example
-      wait: "50" # minutes; after a later approval, run the job again
-
-stages: [build, ask, publish]
+# Builds a release, and requests its approval with the job's OIDC token. See docs/manuals/jobs.md.
+# Copy this file to .gitlab-ci.yml. This project holds no publishing credentials: gitlab-verify.yml publishes from another.
+stages: [build, ask]
 
 workflow:
   rules:
@@ -52,19 +44,3 @@ ask:
       aud: $ASK
   script:
     - quorumseal start "widget@${CI_COMMIT_TAG#v}" dist --evidence evidence --as-job "$COORDINATOR"
-
-publish: # it runs no code of the repository
-  extends: .quorumseal
-  stage: publish
-  needs: [build, ask] # not audience: its report would set variables here
-  environment: release
-  script:
-    - | # the token is no argument: other processes on the runner could read it
-      registry=$CI_API_V4_URL/projects/acme%2Freleases/packages/generic # no build can publish there
-      for file in dist/* "$QUORUMSEAL_BUNDLE"; do
-        name=$(basename "$file" | tr @ .) # older registries refuse an @
-        curl --config - --fail --silent --show-error \
-          --upload-file "$file" "$registry/$PRODUCT/${VERSION#v}/$name" <<END
-      user = "release:$RELEASE_TOKEN"
-      END
-      done

@@ -22,8 +22,6 @@ ACTION = ROOT / "deploy" / "github-action"
 TOKEN = "job-token"
 _EXPRESSION = re.compile(r"\$\{\{ *([a-z_A-Z.-]+) *\}\}")
 
-_INPUT = re.compile(r"\$\[\[ *(?:inputs|component)\.([a-z-]+) *\]\]")
-
 
 def read_yaml(path: Path) -> dict[str, Any]:
     """Parse a workflow; YAML 1.1 reads the key ``on`` as true."""
@@ -77,7 +75,7 @@ class Machine:
         known = {"github.action_path": str(self.action), "github.ref_name": "v1.0"}
         for name, described in action["inputs"].items():
             given = inputs.get(name.replace("-", "_"), described.get("default"))
-            known[f"inputs.{name}"] = _evaluate(given, known)
+            known[f"inputs.{name}"] = _evaluate(str(given), known)
         (step,) = action["runs"]["steps"]
         own = {name: _evaluate(text, known) for name, text in step["env"].items()}
         return run_shell(step["run"], self.folder, self._environment | own)
@@ -116,16 +114,14 @@ def _evaluate(text: str, known: Mapping[str, str]) -> str:
     return _EXPRESSION.sub(lambda found: known[found[1]], text)
 
 
-def read_component(**inputs: str) -> dict[str, Any]:
-    """Return the job that GitLab's component defines for these inputs, and its commit ``sha``."""
-    head, body = (ROOT / "deploy/gitlab-component/templates/verify.yml").read_text().split("\n---\n")
-    described = yaml.safe_load(head)["spec"]["inputs"]
-    known = {name: each.get("default", "") for name, each in described.items()} | inputs
-    job: dict[str, Any] = yaml.safe_load(_INPUT.sub(lambda found: known[found[1]], body))[".quorumseal"]
-    return job
-
-
 class _Site(QuietHandler, SimpleHTTPRequestHandler):
+    def do_GET(self) -> None:
+        """Serve a build's artifacts only to a job that sends its token, as GitLab does."""
+        if "/jobs/artifacts/" in self.path and self.headers["JOB-TOKEN"] != TOKEN:
+            self.send_error(401)
+        else:
+            super().do_GET()
+
     def do_PUT(self) -> None:
         """Keep what a job uploads with a deploy token, as GitLab's older registries do."""
         login = b64encode(f"release:{TOKEN}".encode()).decode()

@@ -1,0 +1,34 @@
+# Downloads a release, verifies its approval, and publishes it. See docs/manuals/ci.md.
+#
+# Copy this file to .gitlab-ci.yml in a SEPARATE project that builds nothing and has few maintainers. Anyone who can edit
+# this pipeline can remove the check and read RELEASE_TOKEN. In the same pipeline as a build, the build could also set
+# this job's variables. To publish widget 1.0, create the protected tag v1.0 in the separate project.
+publish:
+  # Build this image yourself. It contains bash, curl, and in /opt/quorumseal the output of scripts/build-action and trust.json.
+  image: registry.acme.example/publisher@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
+  rules:
+    - if: $CI_COMMIT_TAG =~ /^v/
+  environment: release
+  cache: []
+  variables:
+    GIT_STRATEGY: empty
+    PRODUCT: widget
+    FILES: widget.tar.gz # List all files of the release, separated by spaces.
+    PUBLISHED: https://releases.acme.example # Your coordinator's bundles and status.json are served here.
+    WAIT: "50" # Wait this many minutes for the approval. After a later approval, run the job again.
+  script: # Tokens go to curl's standard input, because other processes on the runner can read its arguments.
+    - |
+      build=$CI_API_V4_URL/projects/acme%2Fwidget/jobs/artifacts/$CI_COMMIT_TAG/raw/dist
+      for name in $FILES; do
+        curl --header @- --fail --silent --show-error --location --create-dirs \
+          --output "dist/$name" "$build/$name?job=build" <<<"JOB-TOKEN: $CI_JOB_TOKEN"
+      done
+    - mkdir approval
+    - VERSION=$CI_COMMIT_TAG ARTIFACTS=dist ALLOW_BREAK_GLASS=false bash /opt/quorumseal/verify.sh approval
+    - |
+      registry=$CI_API_V4_URL/projects/acme%2Freleases/packages/generic/$PRODUCT/${CI_COMMIT_TAG#v}
+      for file in dist/* approval/*.quorumseal.json; do
+        name=$(basename "$file" | tr @ .) # Older registries refuse an @ in a file name.
+        curl --config - --fail --silent --show-error \
+          --upload-file "$file" "$registry/$name" <<<"user = \"release:$RELEASE_TOKEN\""
+      done
