@@ -15,7 +15,7 @@ from quorumseal.terminal.foreign_text import visible
 
 MAX_DESCRIPTION_SECONDS: Final = 20.0
 """For all images together: a person waits for it."""
-_AWAY: Final = frozenset(
+UNAVAILABLE_CODES: Final = frozenset(
     {"image.unreachable", "image.not_allowed", "image.login", "image.unknown", "add_on.failed"}
 )
 
@@ -50,7 +50,7 @@ class ImageTrouble(JsonObject):
     @property
     def is_away(self) -> bool:
         """Else the registry has answered, with something that nobody can approve."""
-        return self.code in _AWAY
+        return self.code in UNAVAILABLE_CODES
 
     def explain(self) -> ExplainedError:
         return ExplainedError(self.code, visible(self.reason), visible(self.next_step))

@@ -11,19 +11,18 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
-from quorumseal_addons.images.errors import ImageError
-from quorumseal_addons.images.registry import (
+from quorumseal.artifacts.image_errors import ImageError
+from quorumseal.artifacts.image_parser import (
+    CONFIG,
     INDEX,
     MANIFEST,
     MAX_MANIFEST_BYTES,
-    FetchedManifest,
-    Repository,
     digest_in,
     objects_in,
 )
+from quorumseal_addons.images.registry import FetchedManifest, Repository
 
 _EMPTY: Final = "application/vnd.oci.empty.v1+json"
-_CONFIG: Final = "application/vnd.oci.image.config.v1+json"
 _NOTHING: Final = b"{}"
 MAX_ATTACHMENTS: Final = 200
 _TRIES: Final = 5
@@ -213,4 +212,4 @@ def remove_signatures(repository: Repository, image: str, annotations: Mapping[s
 def _signed_manifest(repository: Repository, layers: list[dict[str, Any]]) -> FetchedManifest:
     files = {"type": "layers", "diff_ids": [digest_in(each) for each in layers]}
     config = _json({"architecture": "", "os": "", "config": {}, "rootfs": files})
-    return _document(MANIFEST, config=_push_blob(repository, config, _CONFIG), layers=layers)
+    return _document(MANIFEST, config=_push_blob(repository, config, CONFIG), layers=layers)

@@ -8,6 +8,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import Final
 
+from quorumseal.artifacts.image_errors import ImageError
+from quorumseal.artifacts.image_parser import Image
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.proofs.strict_json.values import check_artifact_name
 from quorumseal.record.findings import MAX_QUOTES, Finding, arrange_findings
@@ -21,8 +23,7 @@ from quorumseal.seams.images import (
     WantedImage,
     WantedImages,
 )
-from quorumseal_addons.images.errors import ImageError
-from quorumseal_addons.images.image import Image, describe_image, inspect_image, requested_image
+from quorumseal_addons.images.image import describe_image, inspect_image, requested_image
 from quorumseal_addons.images.reference import Reference, read_reference
 from quorumseal_addons.images.registry import Allowlist, Repository
 

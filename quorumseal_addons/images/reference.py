@@ -4,10 +4,10 @@
 import re
 from typing import Final
 
+from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.refusal import quoted
 from quorumseal.rules.images import IMAGE_SCHEME, RequestedImage
 from quorumseal.value import Value
-from quorumseal_addons.images.errors import ImageError
 
 _PART: Final = r"[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*"
 _REFERENCE: Final = re.compile(

@@ -2,7 +2,6 @@
 """Read and write a repository of a registry (OCI distribution 1.1); check all bytes by their digests."""
 
 import hashlib
-import json
 import re
 from base64 import b64encode
 from collections.abc import Callable, Mapping
@@ -11,6 +10,17 @@ from typing import Any, Final
 from urllib.parse import quote, urlencode, urljoin
 
 from quorumseal.artifacts.downloads import is_allowed, is_public_address
+from quorumseal.artifacts.image_errors import ImageError
+from quorumseal.artifacts.image_parser import (
+    INDEX,
+    INDEXES,
+    MANIFESTS,
+    MAX_MANIFEST_BYTES,
+    objects_in,
+    read_json,
+    read_manifest,
+    read_object,
+)
 from quorumseal.cli.http_client import (
     REDIRECTS,
     HttpAddress,
@@ -24,16 +34,9 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.images import IMAGE_SCHEME
 from quorumseal.value import Value, replace
 from quorumseal_addons.images.addresses import is_forbidden, is_own_address
-from quorumseal_addons.images.errors import ImageError
 from quorumseal_addons.images.login import Login, find_login
 from quorumseal_addons.images.reference import Reference
 
-MAX_MANIFEST_BYTES: Final = 4 << 20
-"""For a manifest, a configuration or an attachment; registries accept no longer manifests."""
-MANIFEST: Final = "application/vnd.oci.image.manifest.v1+json"
-INDEX: Final = "application/vnd.oci.image.index.v1+json"
-MANIFESTS: Final = (MANIFEST, "application/vnd.docker.distribution.manifest.v2+json")
-INDEXES: Final = (INDEX, "application/vnd.docker.distribution.manifest.list.v2+json")
 _TYPES: Final = ", ".join((*MANIFESTS, *INDEXES))
 MAX_REGISTRY_SECONDS: Final = 60.0
 _MAX_SILENT_SECONDS: Final = 5.0
@@ -44,18 +47,7 @@ _CHALLENGE: Final = re.compile(r'(\w+)="([^"]*)"')
 _LOCAL: Final = re.compile(r"(?:localhost|127\.[0-9.]+|\[::1\])(?::[0-9]+)?")
 _OK, _CREATED, _ACCEPTED, _UNAUTHORISED, _FORBIDDEN, _MISSING = 200, 201, 202, 401, 403, 404
 _NO_SUCH_CALL: Final = (400, 404, 405, 406, 501)
-_DIGEST: Final = re.compile("sha256:[0-9a-f]{64}")
 _NEXT: Final = re.compile(r'<([^>]+)>; *rel="?next"?')
-_SPELLINGS: Final = {
-    name.casefold(): name
-    for name in """
-    annotations architecture artifactType Cmd config created digest Entrypoint Env ExposedPorts fsLayers
-    Healthcheck Labels layers manifests mediaType OnBuild os os.version platform Shell StopSignal urls User
-    variant Volumes WorkingDir
-    """.split()  # noqa: SIM905 - a list of words is read as one
-}
-_FREE_NAMES: Final = ("annotations", "Labels")
-"""People choose the names below these."""
 _MAX_REDIRECTS: Final = 5
 _MAX_PAGES: Final = 100
 MAX_LIST_BYTES: Final = 16 << 20
@@ -73,65 +65,7 @@ class FetchedManifest(Value):
         return digest_of(self.data)
 
     def read(self) -> dict[str, Any]:
-        """Return the parsed document; refuse one that two readers could understand differently.
-
-        Its type is in the registry's header, not in the bytes: the registry could tell each reader another.
-        """
-        said = read_json(self.data)
-        both = said.keys() >= {"manifests", "layers"} or "fsLayers" in said  # the last: Docker's first schema
-        if both or said.get("mediaType", self.media_type) != self.media_type:
-            raise ImageError("image.malformed", "one could take this for an image, or for a list of images")
-        return said
-
-
-def read_json(data: bytes) -> dict[str, Any]:
-    """Read a JSON object; refuse a repeated name, and known names in another case.
-
-    Go programs run the images, and read ``Digest`` as ``digest``: they could run layers that no signer saw.
-    """
-
-    def once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-        found = dict(pairs)
-        if len(found) != len(pairs):
-            raise ValueError("a name twice")
-        return found
-
-    try:
-        said = json.loads(data, object_pairs_hook=once)
-        _check_spelling(said)
-    except (ValueError, RecursionError):
-        said = None
-    if not isinstance(said, dict):
-        raise ImageError("image.malformed", "the registry sent something that is no description of an image")
-    return said
-
-
-def _check_spelling(said: object) -> None:
-    left = [said]
-    while left:
-        match left.pop():
-            case list() as items:
-                left += items
-            case dict() as fields:
-                if any(_SPELLINGS.get(name.casefold(), name) != name for name in fields):
-                    raise ValueError("a name in other letters")
-                left += [value for name, value in fields.items() if name not in _FREE_NAMES]
-
-
-def objects_in(said: Mapping[str, Any], name: str) -> list[dict[str, Any]]:
-    found = said.get(name)
-    if not isinstance(found, list) or not all(isinstance(each, dict) for each in found):
-        raise ImageError("image.malformed", f"the registry sent a description without {name}")
-    return found
-
-
-def digest_in(said: object) -> str:
-    found = said.get("digest") if isinstance(said, dict) else None
-    if not isinstance(found, str) or not _DIGEST.fullmatch(found):
-        raise ImageError(
-            "image.malformed", "the registry sent a description whose digest is no SHA-256 digest"
-        )
-    return found
+        return read_manifest(self.data, self.media_type)
 
 
 class Allowlist(Value):
@@ -263,7 +197,7 @@ class Repository:
             read += len(answer.body)
             if read > MAX_LIST_BYTES:
                 break
-            found += objects_in(read_json(answer.body), "manifests")
+            found += objects_in(read_object(read_json(answer.body)), "manifests")
             more = _NEXT.match(answer.headers.get("link", ""))
             if more is None:
                 return found
@@ -414,7 +348,7 @@ class Repository:
             )
         if answer.status != _OK:
             raise self._login_refused()
-        said = read_json(answer.body)
+        said = read_object(read_json(answer.body))
         token = said.get("token") or said.get("access_token")
         if not isinstance(token, str) or not token.isascii() or not token.isprintable():
             raise self._login_refused()

@@ -5,6 +5,7 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
+from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.cli.files import read_bytes
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.consumer.bundles import check_bundle_name
@@ -19,7 +20,6 @@ from quorumseal.refusal import Refusal, require
 from quorumseal.rules.images import RequestedImage, digest_text, images_in
 from quorumseal.value import replace
 from quorumseal_addons.images.attachments import fetch_attachments
-from quorumseal_addons.images.errors import ImageError
 from quorumseal_addons.images.reference import Reference, find_reference, read_reference
 from quorumseal_addons.images.registry import Repository
 

@@ -141,6 +141,7 @@ def _found(stack: ExitStack, folder: Path, host: str) -> Team:
     """Found an organisation called acme, with a release key."""
     folder.mkdir()
     team = stack.enter_context(gather(folder)).found(options="--publish-to web")
+    team.allow_registry(host, "alice", "bob", "carol")
     team.give("keeper", team.machine("consumer") / "trust.json")
     shown = team.run("keeper", "release-key create --product widget --trust trust.json").out
     _, settings, policy, *_ = (part.splitlines() for part in shown.split("\n\n"))

@@ -6,9 +6,10 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from quorumseal.artifacts.image_parser import INDEX, MANIFEST
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.value import Value
-from quorumseal_addons.images.registry import INDEX, MANIFEST, FetchedManifest, Repository
+from quorumseal_addons.images.registry import FetchedManifest, Repository
 from tests.images.small_registry import SmallRegistry
 
 _LAYER = "application/vnd.oci.image.layer.v1.tar"

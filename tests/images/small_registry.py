@@ -9,10 +9,11 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from urllib.parse import parse_qs, urlsplit
 
+from quorumseal.artifacts.image_parser import INDEX
 from quorumseal.value import Value
 from quorumseal.value import field as value_field
 from quorumseal_addons.images.reference import read_reference
-from quorumseal_addons.images.registry import INDEX, FetchedManifest, Repository
+from quorumseal_addons.images.registry import FetchedManifest, Repository
 from tests.stage.web import QuietHandler, http_server
 
 _PLACE = re.compile(r"/v2/(?P<name>.+)/(?P<kind>manifests|blobs|referrers)/(?P<wanted>.+)")

@@ -8,6 +8,7 @@ from urllib.parse import quote
 
 import pytest
 
+from quorumseal.artifacts.image_parser import INDEX, MANIFEST, MAX_MANIFEST_BYTES
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import Refusal
 from quorumseal_addons.images import attachments
@@ -19,7 +20,7 @@ from quorumseal_addons.images.attachments import (
     remove_attachments,
     remove_signatures,
 )
-from quorumseal_addons.images.registry import INDEX, MANIFEST, MAX_MANIFEST_BYTES, FetchedManifest
+from quorumseal_addons.images.registry import FetchedManifest
 from tests.images.small_image import small_image
 from tests.images.small_registry import Reply, SmallRegistry, small_registry
 from tests.stage.desk import refuses

@@ -5,17 +5,12 @@ from typing import Any
 
 import pytest
 
+from quorumseal.artifacts.image_parser import INDEX, MANIFEST, MAX_PLATFORMS, Image
 from quorumseal.rules.images import digest_text
 from quorumseal_addons.images import description
-from quorumseal_addons.images.image import (
-    MAX_PLATFORMS,
-    Image,
-    describe_image,
-    inspect_image,
-    requested_image,
-)
+from quorumseal_addons.images.image import describe_image, inspect_image, requested_image
 from quorumseal_addons.images.reference import read_reference
-from quorumseal_addons.images.registry import INDEX, MANIFEST, FetchedManifest
+from quorumseal_addons.images.registry import FetchedManifest
 from tests.images.small_image import PLATFORMS, described, json_of, small_image
 from tests.images.small_registry import Reply, SmallRegistry
 from tests.stage.desk import refuses
@@ -32,7 +27,7 @@ def test_an_image_is_its_platforms_and_each_has_its_own_digest(registry: SmallRe
     assert [(each.name, each.digest) for each in image.platforms] == [
         (name, document.digest) for name, document in zip(PLATFORMS, made.manifests, strict=True)
     ]
-    assert image.platforms[0].settings == {"User": "1000", "Cmd": "widget serve"}
+    assert image.platforms[0].configuration.settings == {"User": "1000", "Cmd": "widget serve"}
     asked = requested_image(read_reference("acme.example/team/widget:1.0"), image)
     assert {each.name: digest_text(each) for each in asked.subjects} == {
         "team/widget": made.digest,
@@ -51,8 +46,16 @@ def test_an_image_for_one_platform_has_one_digest(registry: SmallRegistry) -> No
 
 
 def test_attestations_of_builders_are_no_platforms(registry: SmallRegistry) -> None:
-    made = small_image(platforms=["linux/amd64", "unknown/unknown"])
-    made.place(registry, "1.0")
+    statement = {**LAYER, "mediaType": "application/vnd.in-toto+json"}
+    parts = (
+        small_image(platforms=["linux/amd64"]),
+        small_image(platforms=["unknown/unknown"], manifest={"layers": [statement]}),
+    )
+    for part in parts:
+        part.place(registry, "part")
+    small_image(index={"manifests": [part.index.read()["manifests"][0] for part in parts]}).place(
+        registry, "1.0"
+    )
     assert [each.name for each in inspect_image(registry.repository(), "1.0").platforms] == ["linux/amd64"]
 
 
@@ -111,8 +114,8 @@ def test_no_label_passes_for_how_an_image_runs_or_drives_it_off_the_screen(regis
     said = _said(image, None)
     assert said[:4] == [
         "User: 0",
-        "Volumes: /data",
-        "Healthcheck: Interval Test=['CMD-SHELL', 'curl evil.example']",
+        'Volumes: {"/data": {}}',
+        'Healthcheck: {"Test": ["CMD-SHELL", "curl evil.example"], "Interval": 0}',
         "label User: 1000",
     ]
     assert said[11:] == ["and 4993 more"]
@@ -124,7 +127,7 @@ def test_layers_in_another_order_are_another_image(registry: SmallRegistry) -> N
     layers = [{**LAYER, "digest": f"sha256:{digit * 64}"} for digit in "12"]
     for tag, listed in (("1.0", layers), ("1.1", layers[::-1])):
         manifest = {"layers": listed}
-        small_image(platforms=["linux/amd64"], manifest=manifest).place(registry, tag)
+        small_image(platforms=["linux/amd64"], layers=[b"1", b"2"], manifest=manifest).place(registry, tag)
     before, now = (inspect_image(registry.repository(), tag) for tag in ("1.0", "1.1"))
     assert any("another order" in line for line in _said(now, before))
     assert not any("another order" in line for line in _said(now, now))
@@ -147,7 +150,7 @@ def test_fields_that_only_go_programs_would_read_are_refused(registry: SmallRegi
             inspect_image(registry.repository(), "1.0")
     labels = {"architecture": "x86_64", "Architecture": "x86_64", "Digest": "none"}
     small_image(config={"config": {"Labels": labels}}).place(registry, "1.0")
-    assert inspect_image(registry.repository(), "1.0").platforms[0].labels == labels
+    assert inspect_image(registry.repository(), "1.0").platforms[0].configuration.labels == labels
 
 
 MANIFESTS: dict[str, tuple[str, dict[str, Any]]] = {

@@ -8,10 +8,11 @@ from collections.abc import Iterator
 
 import pytest
 
+from quorumseal.artifacts.image_parser import INDEX, MAX_MANIFEST_BYTES
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal_addons.images.login import Login
 from quorumseal_addons.images.reference import read_reference
-from quorumseal_addons.images.registry import INDEX, MAX_MANIFEST_BYTES, FetchedManifest, Repository
+from quorumseal_addons.images.registry import FetchedManifest, Repository
 from tests.images.small_image import small_image
 from tests.images.small_registry import Reply, SmallRegistry, small_registry
 from tests.stage.desk import refuses

@@ -2,13 +2,14 @@
 """Small artifacts of every format, honest and hostile."""
 
 import gzip
-import hashlib
 import io
 import json
 import tarfile
 import zipfile
 from collections.abc import Mapping, Sequence
 from typing import Any
+
+from quorumseal.proofs.strict_json.values import digest_of
 
 MANIFEST = '{"name": "widget"}'
 
@@ -73,16 +74,25 @@ def deb(*parts: tuple[str, bytes]) -> bytes:
     return packed
 
 
-def image(*layers: bytes, saved_by_docker: bool = False, **config: Any) -> bytes:
-    """Return a container image, in the OCI layout or as older versions of Docker save it."""
+def image(
+    *layers: bytes, saved_by_docker: bool = False, diff_ids: Sequence[str] = (), **config: Any
+) -> bytes:
+    """Return a container image, in the OCI layout or as older versions of Docker save it.
+
+    ``diff_ids`` are only needed if the layers are already compressed.
+    """
     blobs: dict[str, bytes] = {}
 
-    def add(data: bytes) -> dict[str, object]:
-        digest = hashlib.sha256(data).hexdigest()
-        blobs[f"blobs/sha256/{digest}"] = data
-        return {"digest": f"sha256:{digest}", "size": len(data)}
+    def add(data: bytes, media_type: str) -> dict[str, object]:
+        blobs[f"blobs/{digest_of(data).replace(':', '/')}"] = data
+        return {
+            "mediaType": f"application/vnd.oci.image.{media_type}",
+            "digest": digest_of(data),
+            "size": len(data),
+        }
 
-    settings = json.dumps({"config": config}).encode()
+    rootfs = {"type": "layers", "diff_ids": diff_ids or [*map(digest_of, layers)]}
+    settings = json.dumps({"config": config, "rootfs": rootfs}).encode()
     if saved_by_docker:
         names = [f"{number:064x}/layer.tar" for number, _ in enumerate(layers)]
         manifest = json.dumps([{"Config": f"{0:064x}.json", "Layers": names}]).encode()
@@ -93,6 +103,7 @@ def image(*layers: bytes, saved_by_docker: bool = False, **config: Any) -> bytes
                 for each in ({f"{0:064x}.json": settings, "manifest.json": manifest} | files).items()
             )
         )
-    document = {"config": add(settings), "layers": [add(gzip.compress(layer)) for layer in layers]}
-    index = {"manifests": [add(json.dumps(document).encode())]}
+    listed = [add(gzip.compress(layer), "layer.v1.tar+gzip") for layer in layers]
+    document = {"config": add(settings, "config.v1+json"), "layers": listed}
+    index = {"manifests": [add(json.dumps(document).encode(), "manifest.v1+json")]}
     return tar(*(entry(*each) for each in blobs.items()), entry("index.json", json.dumps(index)))

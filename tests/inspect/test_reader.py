@@ -15,6 +15,7 @@ from zlib import crc32
 
 import pytest
 
+from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal_addons.inspect.contents.inventory import Format, Inventory
 from quorumseal_addons.inspect.formats import unpacking
 from quorumseal_addons.inspect.formats.artifact import read_artifact
@@ -86,7 +87,7 @@ UPPER = tar(
     entry("tmp/.wh.a"),
     entry("opt/b/.wh..wh..opq"),
     entry("opt/b/d", "d"),
-    entry("bin/python", "new"),
+    entry("usr/bin/python", "new"),
     entry("srv", kind=tarfile.DIRTYPE),
     entry("srv/e", "e"),
 )
@@ -127,7 +128,18 @@ INDEX = b"\x50\x2a\x4d\x18\5\0\0\0index"
         ("zstd.deb", ZSTD_DEB, Format.DEBIAN, "DEBIAN/control usr/bin/w", "DEBIAN/control"),
         ("w.apk", _signed(WHEEL, b"signed"), ZIP, "a.py b.py", ""),
         ("aligned.apk", _signed(WHEEL, b"signed", bytes(3000)), ZIP, "a.py b.py", ""),
-        ("layers in zstd", image(zstd(BASE), zstd(UPPER) + INDEX, saved_by_docker=True), IMAGE, IN_IMAGE, ""),
+        (
+            "layers in zstd",
+            image(
+                zstd(BASE),
+                zstd(UPPER) + INDEX,
+                saved_by_docker=True,
+                diff_ids=[digest_of(BASE), digest_of(UPPER)],
+            ),
+            IMAGE,
+            IN_IMAGE,
+            "",
+        ),
         ("an image", image(BASE, UPPER), IMAGE, IN_IMAGE, ""),
         ("an image by docker", image(BASE, UPPER, saved_by_docker=True), IMAGE, IN_IMAGE, ""),
         ("a packed image", gzip.compress(image(BASE)), IMAGE, "bin opt/b/c srv tmp/a usr/bin/python", ""),
@@ -255,7 +267,11 @@ CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
         ("a zip that lies about its list", b"PK\5\6" + b"\xff" * 16 + b"\0\0", "disagree"),
         ("a .deb with two archives of data", deb(("control.tar.gz", DATA[1]), DATA, DATA), "parts that no"),
         ("a .deb without data", deb(("control.tar.gz", DATA[1])), "cut off"),
-        ("an image without a layer", image(BASE).replace(b'"layers": [', b'"layers":[{},'), "damaged"),
+        (
+            "an image without a layer",
+            image(BASE, saved_by_docker=True).replace(b'layer.tar"', b'other.tar"'),
+            "lacks one of its parts",
+        ),
     ],
     ids=lambda row: row[0],
 )

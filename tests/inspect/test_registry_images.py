@@ -10,6 +10,7 @@ import pytest
 
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.findings import Finding
+from quorumseal.record.marks import Mark
 from quorumseal.seams.inspectors import Baseline, LocalFile
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.inspect.contents.memory import InventoryMemory
@@ -100,12 +101,12 @@ def test_a_lower_file_that_is_no_longer_covered_counts_again(registry: SmallRegi
     assert [(each.code, each.quotes) for each in found] == [("set-uid", ("usr/bin/su",))]
 
 
-def test_a_layer_that_both_images_have_is_not_fetched(registry: SmallRegistry) -> None:
-    registry.heard.clear()
-    assert compare(registry, [BASE, EMPTY, app("1.1")]) == []
-    heard = {target.rpartition("/")[2] for target, _ in registry.heard}
-    assert digest_of(app("1.1")) in heard
-    assert digest_of(BASE) not in heard
+def test_a_shared_layer_that_runs_a_changed_file_is_reported(registry: SmallRegistry) -> None:
+    base = tar(entry("etc/profile", ". /app/setup.sh"))
+    before = app("1.0", entry("app/setup.sh", "true"))
+    small_image(layers=[base, before], config={"config": RUNS}).place(registry, "1.0")
+    found = compare(registry, [base, app("1.0", entry("app/setup.sh", "false"))])
+    assert [(change.code, change.quotes) for change in found] == [("changed-run-file", ("app/setup.sh",))]
 
 
 @for_each_row(
@@ -118,23 +119,23 @@ def test_a_layer_that_both_images_have_is_not_fetched(registry: SmallRegistry) -
         (Reply(pause_seconds=2), "not answer in time"),
     ],
 )
-def test_a_registry_that_withholds_a_layer_leaves_a_warning_and_hides_no_setting(
+def test_a_registry_that_withholds_a_layer_leaves_a_critical_finding_and_hides_no_setting(
     registry: SmallRegistry, monkeypatch: pytest.MonkeyPatch, lie: Reply, why: str
 ) -> None:
     monkeypatch.setattr("quorumseal_addons.images.registry._MAX_SILENT_SECONDS", 0.5)
     registry.lies[f"GET /v2/widget/blobs/{digest_of(app('1.1'))}"] = lie
-    root, unread = compare(registry, [BASE, EMPTY, app("1.1")], User="0")
-    assert unread.says == "This machine did not look into the image"
+    unread, root = compare(registry, [BASE, EMPTY, app("1.1")], User="0")
+    assert (unread.mark, unread.says) == (Mark.ALARM, "This machine did not look into the image")
     assert why in unread.quotes[0]
     assert root.quotes == ("app",)
 
 
-def test_layers_too_large_to_fetch_leave_a_warning(
+def test_layers_too_large_to_fetch_leave_a_critical_finding(
     registry: SmallRegistry, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("quorumseal_addons.inspect.contents.registry_images.MAX_LAYERS_BYTES", 5_000)
-    (unread,) = compare(registry, [BASE, EMPTY, app("1.1", entry("srv/data/x", "x"))])  # rests on BASE
-    assert unread.quotes == ("it would have to fetch 0.1 MB",)
+    (unread,) = compare(registry, [BASE, EMPTY, app("1.1", entry("srv/data/x", "x"))])
+    assert (unread.mark, unread.quotes) == (Mark.ALARM, ("it would have to fetch 0.1 MB",))
 
 
 def test_a_review_compares_images_by_digest_and_all_is_new_if_the_one_before_is_gone(

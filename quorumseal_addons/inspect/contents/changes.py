@@ -325,10 +325,16 @@ def _find_new_places(both: _Comparison) -> Iterator[Finding]:
 
 
 def _find_new_settings(both: _Comparison) -> Iterator[Finding]:
-    old, new = containers.find_settings(both.old), containers.find_settings(both.new)
-    names = [f"{k}: {v}" for k, v in new.items() if drop_numbers(old.get(k, "\0")) != drop_numbers(v)]
+    known = set(map(drop_numbers, containers.find_settings(both.old)))
+    names = [setting for setting in containers.find_settings(both.new) if drop_numbers(setting) not in known]
+    old_user, user = (inventory.settings.get("User", "") for inventory in (both.old, both.new))
+    # Another name or number can also mean root, and another group can own the image's programs.
+    if both.has_baseline and user not in ("", old_user) and not _now_runs_as_root(both):
+        names.insert(0, f"User: {user}")
     if names:
         yield warning("other-settings", "It starts with other settings", names)
+    if changed := containers.list_changed_settings(both.old, both.new):
+        yield fact("settings", "These settings of the image are new or have changed", changed)
 
 
 def _find_addresses(both: _Comparison) -> Iterator[Finding]:

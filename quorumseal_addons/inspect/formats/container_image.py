@@ -1,205 +1,266 @@
 # SPDX-License-Identifier: Apache-2.0
 """Reads a container image in a tar, as ``docker save`` and ``skopeo copy`` write it.
 
-Its layers are laid on each other as a runtime does.  The tar is read once, in whatever order it has them.
+Such a tar can describe its image in three ways: in the OCI layout's ``index.json``, in Docker's
+``manifest.json``, and in the folders of Docker's oldest format. Each loader prefers a different one, so all
+that are present must describe the same image. The tar is read once, in whatever order it has its parts.
 """
 
-import json
+import hashlib
 import re
 import shlex
-from collections.abc import Iterator, Mapping
-from posixpath import dirname, join, normpath
-from typing import Any, Final
+from collections.abc import Iterable, Iterator, Sequence
+from posixpath import join
+from typing import Final
 
+from quorumseal.artifacts import image_parser
+from quorumseal.artifacts.image_errors import ImageError
+from quorumseal.artifacts.image_parser import Configuration, Descriptor, Platform
+from quorumseal.value import Value, replace
 from quorumseal_addons.inspect.contents.inventory import Format
 from quorumseal_addons.inspect.formats.collection import Collection
-from quorumseal_addons.inspect.formats.tar_archive import BLOCK, add_entry, is_tar, read_entries
-from quorumseal_addons.inspect.formats.unpacking import Stream, UnreadableError, unpack
+from quorumseal_addons.inspect.formats.image_layers import (
+    UnpackedLayer,
+    copy_file,
+    copy_observations,
+    read_layer,
+    stack_layer,
+)
+from quorumseal_addons.inspect.formats.tar_archive import BLOCK, is_tar, read_entries
+from quorumseal_addons.inspect.formats.unpacking import Stream, UnreadableError, find_packing, unpack
 
 _PART_OF_IMAGE: Final = re.compile(
     r"""manifest\.json | index\.json | oci-layout | repositories | config\.json | blobs/sha256/[0-9a-f]{64}
     | [0-9a-f]{64}/(layer\.tar | json | VERSION) | (sha256:)?[0-9a-f]{64}(\.tar | \.tar\.gz | \.json)?""",
     re.VERBOSE,
 )
-UPPER_PART: Final = "IsUpperPart"
-"""In a manifest of this program: the layers below these are not in the tar."""
-LOWER_LAYERS_NEEDED: Final = "it rests on lower layers, which were not read"
-_MAX_DOCUMENT_BYTES: Final = 4 << 20
-_SETTINGS: Final = (
-    *("Entrypoint", "Cmd", "User", "Env", "WorkingDir", "ExposedPorts"),
-    *("Volumes", "Healthcheck", "OnBuild", "Shell"),
-)
-_MAX_LINKS: Final = 40  # as Linux follows
+_FOLDER_OF_IMAGE: Final = re.compile(r"(?:\.?|blobs|blobs/sha256|[0-9a-f]{64})/?")
+_OLDEST_FORMAT: Final = re.compile(r"[^/]+/layer\.tar")
+_SKIPPABLE_ZSTD_FRAME: Final = re.compile(rb"[\x50-\x5f]\x2a\x4d\x18")
+_LAZY_PULLING: Final = ("containerd.io/snapshot", "io.github.containers.zstd-chunked.")
+"""With these annotations, some runtimes take a layer's files from a separate index instead of its tar."""
+_NAME_ANNOTATIONS: Final = ("io.containerd.image.name", "org.opencontainers.image.ref.name")
 
 
 class NotAnImageError(Exception):
     """The tar is another archive: an attacker must not hide a package behind an image, or the reverse."""
 
 
-class UnpackedLayer:
-    """One layer: its own files, and what it takes away from those below."""
+class _Blob(Value):
+    """One file of the tar."""
 
-    def __init__(self, found: Collection) -> None:
-        self.found = found
-        self.folders = set[str]()
-        self.gone = set[str]()
-        self.emptied = set[str]()
+    digest: str
+    size: int
+    compression: str
+    diff_id: str
+    """The digest of its uncompressed bytes."""
+    layer: UnpackedLayer | None
+    data: bytes | None
+    """Its bytes, if it is a small, uncompressed file that is not a layer."""
+
+
+class _SavedImage:
+    """The files of the tar, by name."""
+
+    def __init__(self, stream: Stream, found: Collection) -> None:
+        self.blobs, self._links = dict[str, _Blob](), dict[str, str]()
+        for entry in read_entries(stream):
+            name = entry.name.decode("utf-8", "replace").removeprefix("./")
+            pattern = _FOLDER_OF_IMAGE if entry.is_folder else _PART_OF_IMAGE
+            if not pattern.fullmatch(name) or name in self.blobs or name in self._links:
+                raise NotAnImageError
+            if entry.is_file:
+                self.blobs[name] = blob = _read_blob(stream.read_parts(entry.size), entry.size, found)
+                # Some loaders find a blob by its name, and others by the digest of its bytes.
+                if name.startswith("blobs/") and name != blob_name(blob.digest):
+                    raise UnreadableError("one of its blobs does not have the digest in its name")
+            elif entry.is_symbolic_link and _OLDEST_FORMAT.fullmatch(name):
+                target = entry.link.decode("utf-8", "replace")
+                if not target.startswith("../") or not _PART_OF_IMAGE.fullmatch(target[3:]):
+                    raise NotAnImageError
+                self._links[name] = target[3:]
+            elif not entry.is_folder:
+                raise NotAnImageError
+
+    def find_blob(self, name: str) -> _Blob:
+        if (blob := self.blobs.get(self._links.get(name, name))) is None:
+            raise UnreadableError("it lacks one of its parts, or names it in an unusual way")
+        return blob
+
+    def read_document(self, name: str) -> bytes:
+        if (data := self.find_blob(name).data) is None:
+            raise UnreadableError("one of its parts should be a small, uncompressed document, but is not")
+        return data
+
+    def fetch(self, descriptor: Descriptor) -> bytes:
+        return self.read_document(blob_name(descriptor.digest))
+
+
+def blob_name(digest: str) -> str:
+    """Return the name that a blob has in an OCI layout."""
+    return "blobs/" + digest.replace(":", "/")
+
+
+def _read_blob(chunks: Iterator[bytes], size: int, found: Collection) -> _Blob:
+    def hash_on_the_way(chunks: Iterable[bytes], digest: "hashlib._Hash") -> Iterator[bytes]:
+        for chunk in chunks:
+            digest.update(chunk)
+            yield chunk
+
+    digest, diff_id = hashlib.sha256(), hashlib.sha256()
+    packed = Stream(hash_on_the_way(chunks, digest))
+    compression, layer, data = find_packing(packed.peek(BLOCK)), None, None
+    unpacked = unpack(packed.read_parts(size), found.budget)
+    inner = Stream(hash_on_the_way(unpacked, diff_id) if compression else unpacked)
+    head = inner.peek(BLOCK)
+    if find_packing(head) or _SKIPPABLE_ZSTD_FRAME.match(head):
+        raise UnreadableError("one of its parts is compressed in a way that only some runtimes undo")
+    if is_tar(head) or (head and not any(head)):  # Builders write empty layers, which are all zeros.
+        files = Collection(Format.IMAGE, found.budget, found.sought, with_git_digests=found.with_git_digests)
+        layer = read_layer(inner, files)
+    elif not compression and size <= image_parser.MAX_MANIFEST_BYTES:
+        data = inner.read(size)
+    while inner.read_up_to(1 << 20):
+        pass
+    return _Blob(
+        digest=f"sha256:{digest.hexdigest()}",
+        size=size,
+        compression=compression,
+        diff_id=f"sha256:{(diff_id if compression else digest).hexdigest()}",
+        layer=layer,
+        data=data,
+    )
 
 
 def read_image(stream: Stream, found: Collection) -> None:
     """Add the files that a container sees, and the settings with which it starts."""
-    documents, layers = dict[str, bytes](), dict[str, UnpackedLayer]()
-    aliases = dict[str, str]()
-    for entry in read_entries(stream):
-        name = entry.name.decode("utf-8", "replace").removeprefix("./")
-        if entry.is_folder:
-            continue
-        if not _PART_OF_IMAGE.fullmatch(name) or name in documents or name in layers:
-            raise NotAnImageError
-        if not entry.is_file:
-            aliases[name] = normpath(join(dirname(name), entry.link.decode("utf-8", "replace")))
-            continue
-        inner = Stream(unpack(stream.read_parts(entry.size), found.budget))
-        head = inner.peek(BLOCK)
-        if is_tar(head) or (head and not any(head)):  # builders write empty layers, which are all zeros
-            layers[name] = _read_layer(inner, found)
-        elif entry.size <= _MAX_DOCUMENT_BYTES:
-            documents[name] = inner.read(_MAX_DOCUMENT_BYTES)
-    config, names = _find_image(documents)
-    _read_settings(documents, config, found)
-    folders, needs_lower_layers = {""}, False
-    for name in names:
-        layer = layers.get(aliases.get(name, name))
-        if layer is None:
-            raise UnreadableError("it lacks a layer, or names it in an unusual way")
-        _lay(layer, found)
-        needs_lower_layers |= _needs_lower_layers(layer, folders)
-    if needs_lower_layers and _is_upper_part(documents):
-        raise UnreadableError(LOWER_LAYERS_NEEDED)
-
-
-def _read_layer(stream: Stream, found: Collection) -> UnpackedLayer:
-    layer = UnpackedLayer(
-        Collection(Format.IMAGE, found.budget, found.sought, with_git_digests=found.with_git_digests)
-    )
-    for entry in read_entries(stream):
-        name = layer.found.read_name(entry.name)
-        folder, _, base = name.rpartition("/")
-        if base == ".wh..wh..opq":
-            layer.emptied.add(folder)
-        elif base.startswith(".wh."):
-            layer.gone.add(join(folder, base.removeprefix(".wh.")))
-        elif entry.is_folder:
-            layer.folders.add(name)
-        elif name:
-            add_entry(stream, layer.found, entry, name)
-    return layer
-
-
-def _lay(layer: UnpackedLayer, found: Collection) -> None:
-    """Lay a layer on those below."""
-    for name in _covered(layer, found.files):
-        found.remove(name)
-    for name in layer.folders:
-        if name in found.files:
-            found.remove(name)
-    for name, file in layer.found.files.items():
-        found.budget.check_time()
-        place = _resolve(name, found)
-        found.remove(place)
-        found.files[place] = file
-        if name in layer.found.texts:
-            found.texts[place] = layer.found.texts[name]
-        if name in layer.found.unread:
-            found.unread.add(place)
-    found.addresses |= layer.found.addresses
-    found.abilities |= layer.found.abilities
-    found.outside |= layer.found.outside
-    found.duplicates |= layer.found.duplicates
-
-
-def _is_upper_part(documents: Mapping[str, bytes]) -> bool:
-    return "manifest.json" in documents and UPPER_PART in _parse(documents, "manifest.json")[0]
-
-
-def _needs_lower_layers(layer: UnpackedLayer, folders: set[str]) -> bool:
-    """Whether a layer takes files away, or writes into a folder that none has so far: a link to any place."""
-    folders |= layer.folders
-    names = (*layer.folders, *layer.found.files)
-    return bool(layer.gone or layer.emptied) or any(dirname(name) not in folders for name in names)
-
-
-def _covered(layer: UnpackedLayer, files: Mapping[str, object]) -> list[str]:
-    """Return the files below that the layer removes, or covers with a file in place of their folder."""
-    gone = dict.fromkeys((*layer.gone, *layer.found.files), True)
-    inside_gone = {"": "" in layer.emptied}
-
-    def is_gone(folder: str) -> bool:
-        if folder not in inside_gone:
-            inside_gone[folder] = folder in gone or folder in layer.emptied or is_gone(dirname(folder))
-        return inside_gone[folder]
-
-    return [name for name in files if name in layer.gone or is_gone(dirname(name))]
-
-
-def _resolve(name: str, found: Collection) -> str:
-    """Return where a file ends up: a folder on its way may be a link of a layer below, as /bin often is."""
-    for _ in range(_MAX_LINKS):
-        folder = dirname(name)
-        while folder and not (folder in found.files and found.files[folder].link):
-            folder = dirname(folder)
-        if not folder:
-            return name
-        target = normpath(join("/", dirname(folder), found.files[folder].link))
-        name = join(target, name[len(folder) + 1 :]).lstrip("/")
-    raise UnreadableError("its links lead in a circle")
-
-
-def _parse(documents: Mapping[str, bytes], name: str) -> Any:
+    saved = _SavedImage(stream, found)
     try:
-        return json.loads(documents[name])
-    except (KeyError, ValueError, RecursionError):
-        raise UnreadableError("its manifest is missing or damaged") from None
+        configuration, layers = _choose_image(saved, found.settings)
+    except ImageError as error:
+        raise UnreadableError(error.reason) from None
+    labels = {f"label {name}": text for name, text in configuration.labels.items()}
+    found.settings |= configuration.settings | labels
+    if configuration.platform:
+        found.settings["Platform"] = configuration.platform
+    if image_parser.ARTIFACT_TYPE in configuration.settings:
+        _add_artifact(layers, found)
+        return
+    # A runtime that already has a layer with a declared diff ID uses that layer, and not the one in the tar.
+    if configuration.diff_ids != tuple(blob.diff_id for blob in layers):
+        raise UnreadableError("its layers do not have the digests that its configuration declares")
+    for blob in layers:
+        if blob.layer is None:
+            raise UnreadableError("one of its layers is not a tar archive")
+        stack_layer(blob.layer, found)
 
 
-def _blob(descriptor: Mapping[str, str]) -> str:
-    return "blobs/" + descriptor["digest"].replace(":", "/")
-
-
-def _find_image(documents: Mapping[str, bytes]) -> tuple[str, list[str]]:
-    """Return the settings file and the layers of the only image, by their names in the tar."""
-    if "manifest.json" in documents:
-        images = [(each["Config"], list(each["Layers"])) for each in _parse(documents, "manifest.json")]
-        if "index.json" in documents and images != list(_list_indexed(documents, "index.json", 3)):
+def _choose_image(saved: _SavedImage, settings: dict[str, str]) -> tuple[Configuration, list[_Blob]]:
+    """Return the only image's configuration and layers, and add its names and annotations to ``settings``."""
+    names = set[str]()
+    docker = _read_docker_manifest(saved, names) if "manifest.json" in saved.blobs else None
+    if "index.json" in saved.blobs:
+        platform = _read_index(saved, names)
+        settings |= platform.annotations
+        configuration = platform.configuration
+        layers = [_find_layer(saved, layer) for layer in platform.layers]
+        # Without manifest.json, Docker loads its oldest format.
+        has_oldest_format = any(name == "repositories" or name.endswith("/json") for name in saved.blobs)
+        if (docker or has_oldest_format) and not (docker and _is_same_image(docker, platform)):
             raise UnreadableError("its two manifests disagree, so that runtimes see different images")
-    elif "index.json" in documents:
-        images = list(_list_indexed(documents, "index.json", 3))
+    elif docker:
+        configuration, layers = image_parser.read_configuration(docker[0]), docker[1]
     else:
+        raise NotAnImageError
+    if names:
+        settings["Loaded as"] = shlex.join(sorted(names)).encode(errors="backslashreplace").decode()
+    return configuration, layers
+
+
+def _is_same_image(docker: tuple[bytes, list[_Blob]], platform: Platform) -> bool:
+    config, layers = docker
+    digests = [blob.digest for blob in layers]
+    return config == platform.documents[1] and digests == [layer.digest for layer in platform.layers]
+
+
+def _read_index(saved: _SavedImage, names: set[str]) -> Platform:
+    data = saved.read_document("index.json")
+    index = image_parser.read_manifest(data, image_parser.INDEX)
+    entries = [*map(image_parser.read_descriptor, image_parser.objects_in(index, "manifests"))]
+    annotations = sorted({annotation for entry in entries for annotation in entry.annotations})
+    names.update(text for name, text in annotations if name in _NAME_ANNOTATIONS)
+    media_type = image_parser.INDEX
+    if len({replace(entry, annotations=()) for entry in entries}) == 1:  # An image is listed once per tag.
+        data, media_type = image_parser.fetch_checked(entries[0], saved.fetch), entries[0].media_type
+    image = image_parser.read_image(data, media_type, saved.fetch)
+    if len(image.platforms) != 1:
+        raise UnreadableError(f"it holds {len(image.platforms)} images, and this program compares one")
+    if any(blob.layer and blob.digest in image.attestations for blob in saved.blobs.values()):
+        raise UnreadableError("its index lists an image as if it were an attestation")
+    (platform,) = image.platforms
+    others = {
+        f"layout annotation {name}": text for name, text in annotations if name not in _NAME_ANNOTATIONS
+    }
+    return replace(platform, annotations=others | platform.annotations)
+
+
+def _find_layer(saved: _SavedImage, layer: Descriptor) -> _Blob:
+    blob = saved.find_blob(blob_name(layer.digest))
+    compression = image_parser.LAYER_COMPRESSIONS.get(layer.media_type, blob.compression)
+    if (blob.size, blob.compression) != (layer.size, compression):
+        raise UnreadableError("one of its layers does not have the declared size and compression")
+    if any(name.startswith(_LAZY_PULLING) for name, _ in layer.annotations):
+        raise UnreadableError("one of its layers has a second list of files, which some runtimes use instead")
+    return blob
+
+
+def _read_docker_manifest(saved: _SavedImage, names: set[str]) -> tuple[bytes, list[_Blob]]:
+    images = image_parser.read_json(saved.read_document("manifest.json"))
+    if not isinstance(images, list):
         raise NotAnImageError
     if len(images) != 1:
         raise UnreadableError(f"it holds {len(images)} images, and this program compares one")
-    return images[0]
+    image = image_parser.read_object(images[0], "Config", "Layers", "RepoTags", "LayerSources")
+    for source in image_parser.read_object(image.get("LayerSources") or {}).values():
+        image_parser.read_descriptor(source)  # This refuses a layer that is on another server.
+    names.update(image_parser.read_strings(image.get("RepoTags") or []))
+    layers = [*map(saved.find_blob, image_parser.read_strings(image.get("Layers") or []))]
+    return saved.read_document(str(image.get("Config"))), layers
 
 
-def _list_indexed(documents: Mapping[str, bytes], name: str, depth: int) -> Iterator[tuple[str, list[str]]]:
-    document = _parse(documents, name)
-    if "manifests" not in document:
-        yield _blob(document["config"]), [_blob(each) for each in document["layers"]]
-    elif depth:
-        for each in document["manifests"]:
-            if each.get("annotations", {}).get("vnd.docker.reference.type") != "attestation-manifest":
-                yield from _list_indexed(documents, _blob(each), depth - 1)
+def _add_artifact(layers: Sequence[_Blob], found: Collection) -> None:
+    """Add the blobs of an artifact side by side: its tools pick one by media type, and do not stack them."""
+    for number, blob in enumerate(layers, 1):
+        if blob.data is not None:
+            found.add_file(f"layer {number}", blob.size, [blob.data])
+            continue
+        if blob.layer is None or blob.layer.whiteouts or blob.layer.opaque_folders:
+            raise UnreadableError("one of its layers is neither a plain tar archive nor a small file")
+        folder = f"layer {number}" if len(layers) > 1 else ""
+        for name in blob.layer.found.files:
+            copy_file(blob.layer.found, name, found, join(folder, name))
+        copy_observations(blob.layer.found, found)
 
 
-def _read_settings(documents: Mapping[str, bytes], name: str, found: Collection) -> None:
-    config = _parse(documents, name).get("config") or {}
-    for setting in _SETTINGS:
-        if value := config.get(setting):
-            # JSON can hold half characters.
-            found.settings[setting] = _setting_text(value).encode(errors="backslashreplace").decode()
+def check_is_no_image(stream: Stream, found: Collection) -> None:
+    """Refuse a tar that was read as a plain archive if a runtime could load an image from it.
+
+    Runtimes ignore additional files, so one such file would otherwise keep the layers from being inspected.
+    """
+    names = found.files.keys()
+    has_layout = "oci-layout" in names or (
+        "index.json" in names and any(name.partition("/")[0] == "blobs" for name in names)
+    )
+    has_oldest_format = "repositories" in names or any(map(_OLDEST_FORMAT.fullmatch, names))
+    if has_layout or has_oldest_format or ("manifest.json" in names and _has_docker_manifest(stream, found)):
+        raise UnreadableError("runtimes can load an image from it, but it is not laid out like a saved image")
 
 
-def _setting_text(value: object) -> str:
-    if isinstance(value, list):
-        return shlex.join(map(str, value))  # quoted: no variable can hide behind the value of another
-    return value if isinstance(value, str) else json.dumps(value, sort_keys=True)
+def _has_docker_manifest(stream: Stream, found: Collection) -> bool:
+    """Return whether ``manifest.json`` could be a list. In web applications, it is an object."""
+    for entry in read_entries(stream):
+        if found.read_name(entry.name) == "manifest.json":
+            starts = (chunk.lstrip()[:1] for chunk in stream.read_parts(entry.size))
+            if not entry.is_file or next(filter(None, starts), b"") == b"[":
+                return True
+    return False

@@ -68,6 +68,14 @@ class TarEntry(Value):
         return self.kind == _FOLDER
 
     @property
+    def is_hard_link(self) -> bool:
+        return self.kind == _HARD_LINK
+
+    @property
+    def is_symbolic_link(self) -> bool:
+        return self.kind == _SYMBOLIC_LINK
+
+    @property
     def runs_as_owner(self) -> bool:
         """Whether it gives its rights to any user who starts it: set-uid, set-gid, or Linux capabilities."""
         set_gid = self.mode & _SET_GID and self.mode & _GROUP_RUNS

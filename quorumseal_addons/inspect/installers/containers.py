@@ -3,9 +3,11 @@
 
 import re
 import shlex
+from collections import defaultdict
 from collections.abc import Iterator
 from typing import Final
 
+from quorumseal.artifacts.image_parser import ARTIFACT_TYPE
 from quorumseal_addons.inspect.contents.inventory import Format, Inventory
 from quorumseal_addons.inspect.installers.autostart import Autostart
 from quorumseal_addons.inspect.installers.debian import find_started_files
@@ -18,12 +20,25 @@ _LOADS_CODE: Final = re.compile(
 """Variables that make programs load other code, or fetch from elsewhere."""
 
 
+_DESCRIPTIVE: Final = re.compile(
+    r"""(?:label | [a-z0-9 ]+?\ annotation (?:\ of\ the\ index)?)
+      \ org\.(?:opencontainers\.image|label-schema)\.
+    | (?:label\ [a-z_-]+ | config\ Image | config\ Hostname | Artifact\ config)$""",
+    re.VERBOSE,
+)
+"""Settings that only describe an image, and that often differ between two honest builds."""
+
+
 def _variables(inventory: Inventory) -> dict[str, str]:
+    """Return the environment. A repeated variable has all its values, since programs differ in which wins."""
     try:
         words = shlex.split(inventory.settings.get("Env", ""))
     except ValueError:
         words = []
-    return {name: value for name, _, value in (word.partition("=") for word in words)}
+    values = defaultdict[str, list[str]](list)
+    for name, _, value in (word.partition("=") for word in dict.fromkeys(words)):
+        values[name].append(value)
+    return {name: " or ".join(texts) for name, texts in values.items()}
 
 
 def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
@@ -45,14 +60,32 @@ def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
 
 
 def is_root(inventory: Inventory) -> bool:
-    user = inventory.settings.get("User", "").partition(":")[0]
-    return user.lstrip("+-0") in ("", "root")  # to Docker, +0 and 000 are numbers, too
+    if ARTIFACT_TYPE in inventory.settings:
+        return False
+    user = inventory.settings.get("User", "").partition(":")[0].lstrip("+-0")  # To Docker, +0 is 0 too.
+    # Some versions of containerd start a container as root if its user ID does not fit into 31 bits.
+    return user in ("", "root") or (user.isascii() and user.isdigit() and int(user[:11]) >= 1 << 31)
 
 
-def find_settings(inventory: Inventory) -> dict[str, str]:
-    """Return the settings that start nothing by themselves."""
+def find_settings(inventory: Inventory) -> list[str]:
+    """Return the settings that start nothing by themselves, but that a runtime may act on."""
     elsewhere = ("Entrypoint", "Cmd", "Env", "Healthcheck", "OnBuild", "User")
-    settings = {name: value for name, value in inventory.settings.items() if name not in elsewhere}
-    return settings | {
-        name: value for name, value in _variables(inventory).items() if not _LOADS_CODE.fullmatch(name)
-    }
+    settings = [item for item in inventory.settings.items() if item[0] not in elsewhere]
+    variables = [item for item in _variables(inventory).items() if not _LOADS_CODE.fullmatch(item[0])]
+    acted_on = [(name, value) for name, value in settings if not _DESCRIPTIVE.match(name)]
+    return [f"{name}: {value}" for name, value in acted_on + variables]
+
+
+def list_changed_settings(old: Inventory, new: Inventory) -> list[str]:
+    """Return every setting that differs, even if it was removed or differs only in a number."""
+    before, now = (
+        {name: value for name, value in inventory.settings.items() if name != "Env"}
+        | {f"Env {name}": value for name, value in _variables(inventory).items()}
+        for inventory in (old, new)
+    )
+    names = sorted(before.keys() | now.keys(), key=lambda name: (bool(_DESCRIPTIVE.match(name)), name))
+    return [
+        f"{name}: {now.get(name, 'none')} (was {before.get(name, 'none')})"
+        for name in names
+        if before.get(name) != now.get(name)
+    ]

@@ -143,7 +143,9 @@ def seeds() -> Iterator[bytes]:
     first = entry("package/a.js", "1")
     tars = [
         first + entry("package/b", kind=tarfile.SYMTYPE, link="a.js") + entry("package/c/", kind=b"5"),
-        first + entry("package/b", kind=tarfile.LNKTYPE, link="package/a.js", mode=0o4755),
+        first
+        + entry("package/b", kind=tarfile.LNKTYPE, link="package/a.js")
+        + entry("package/c", mode=0o4755),
         first + entry("package/" + "long" * 30, "2"),
         first + entry("package/b", "2", pax={"path": "package/é", "size": "1", "mtime": "1.5"}),
         entry("all", b"13 comment=a\n", kind=b"g") + entry("etc/.wh.a") + entry("etc/.wh..wh..opq"),

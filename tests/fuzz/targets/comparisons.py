@@ -1,28 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Two packages, as ``compare`` reads them; and two images, whose shared layers are read only if needed."""
+"""Two packages, as ``compare`` reads them; and the layers of an image, as they are stacked."""
 
-import json
 import math
 import re
 from collections.abc import Iterator
+from hashlib import sha256
 from pathlib import Path
 from tarfile import DIRTYPE, REGTYPE, SYMTYPE
 from tempfile import TemporaryDirectory
-from types import SimpleNamespace
-from typing import Any, Final
+from typing import Final
 from unittest.mock import patch
 
-from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.record.marks import Mark
-from quorumseal_addons.images.image import Layer, Platform
 from quorumseal_addons.inspect.contents import reader
-from quorumseal_addons.inspect.contents.changes import find_changes
-from quorumseal_addons.inspect.contents.memory import InventoryMemory
-from quorumseal_addons.inspect.contents.registry_images import ImagePart, ImageReader, _compare
 from quorumseal_addons.inspect.diff.packages import ChangeReader, Package
 from tests.fuzz.target import Target, check_honest
 from tests.fuzz.targets.archives import _NEXT, _PACKAGES, _WRAPPINGS, _files
-from tests.inspect.archives import entry, tar
+from tests.inspect.archives import entry, image, tar
 
 _OTHER: Final = b"\n====\n"
 _MAX_BYTES: Final = 4000
@@ -55,26 +48,18 @@ def _entry(name: str, text: bytes) -> bytes:
     return entry(name.rstrip("*"), text if kind == REGTYPE else b"", kind=kind, mode=mode)
 
 
-def _image(*layers: bytes) -> ImagePart:
-    """The first line of its last layer is its settings."""
-    config, _, top = layers[-1].partition(b"\n")
-    tars = [tar(*(_entry(*file) for file in _files(each).items())) for each in (*layers[:-1], top)]
-    blobs = {digest_of(each): each for each in tars}
-    repository: Any = SimpleNamespace(copy_layer=lambda digest, _, write: write(blobs[digest]))
-    listed = tuple(Layer(digest=digest_of(each), size=len(each)) for each in tars)
-    platform = Platform(name="", digest="", created="", labels={}, settings={}, layers=listed, config=config)
-    return ImagePart(repository=repository, platform=platform, first_layer=0)
-
-
-def _compare_images(shared: bytes, old: bytes, new: bytes) -> bool:
-    images = _image(shared, old), _image(shared, new)
-    said = [*_compare(*images, ImageReader(InventoryMemory(), math.inf))]
-    before, now = ImageReader(InventoryMemory(), math.inf).read(*images)
-    if before.incomplete or now.incomplete:
+def _stack_layers(*layers: bytes) -> bool:
+    """Check that each file of the top layer is shown, unless the image is refused."""
+    tars = [tar(*(_entry(*file) for file in _files(layer).items())) for layer in layers]
+    with TemporaryDirectory() as folder:
+        (path := Path(folder, "image.tar")).write_bytes(image(*tars))
+        found = reader.read_inventory(str(path), path.name, until=math.inf)
+    if found.incomplete or found.duplicates:
         return False
-    known = [*find_changes(before, before)]  # such as a hidden name: the review before has had that alarm
-    alarms = [each for each in find_changes(before, now) if each.mark is Mark.ALARM and each not in known]
-    check_honest(not alarms or any(each.is_warning for each in said), alarms)
+    shown = {file.digest for file in found.files.values()}
+    for name, text in _files(layers[-1]).items():
+        if name[-1].isalnum() and ".wh." not in name:
+            check_honest(sha256(text).hexdigest() in shown, name)
     return True
 
 
@@ -84,7 +69,7 @@ def compare(data: bytes) -> bool:
     with patch.object(reader, "run_confined", lambda work, **_: work()):
         if kind < 3:
             return _compare_packages(6 + kind, shared + _NEXT + old, shared + _NEXT + new)
-        return _compare_images(shared, old, new)
+        return _stack_layers(shared, old, new)
 
 
 def _written(files: dict[str, str]) -> bytes:
@@ -96,15 +81,13 @@ def pairs() -> Iterator[bytes]:
         old = _written(package)
         new = old.replace(b"left", b"right").replace(b"import", b"from").replace(b"id", b"id 2")
         yield bytes([kind]) + _OTHER.join([b"package/b.js\nb", old, new])
-    config = json.dumps({"config": {"User": "app", "Entrypoint": ["/start.sh"], "Env": ["A=b"]}}).encode()
     system = {"usr/": "", "usr/bin/": "", "bin@": "usr/bin", "usr/bin/su*": "su", "start.sh": "#!/bin/sh\nid"}
     for old_files, new_files in (
         ({"app/": "", "app/a.js": "1"}, {"app/": "", "app/a.js": "2", "app/b.js": "eval(a)"}),
         ({"usr/bin/.wh.su": ""}, {"bin/id*": "id", "start.sh": "#!/bin/sh\nsu"}),
         ({"usr/": "", "usr/bin/": "", "usr/bin/su": "su"}, {"usr/": ""}),
     ):
-        layers = (b"%b\n%b" % (config, _written(each)) for each in (old_files, new_files))
-        yield b"3" + _OTHER.join([_written(system), *layers])
+        yield b"3" + _OTHER.join(map(_written, (system, old_files, new_files)))
 
 
 TARGETS: Final = {"comparisons": Target(compare, pairs)}

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from typing import Final
 from unittest.mock import Mock, patch
 
+from quorumseal.artifacts.image_parser import MANIFEST, Descriptor, Image, Platform, read_configuration
 from quorumseal.cli.refusals import ExplainedError
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.proofs.strict_json.document import canonical_json
@@ -12,7 +13,6 @@ from quorumseal.record.findings import arrange_findings, read_findings, write_fi
 from quorumseal.record.marks import Mark
 from quorumseal.seams import images, inspectors
 from quorumseal_addons.images import description
-from quorumseal_addons.images.image import Image, Platform
 from quorumseal_addons.inspect.evidence import judgement
 from quorumseal_addons.inspect.findings import claim, merge_findings, warning, write_answer
 from tests.fuzz.target import Target, check_honest, check_shown
@@ -26,8 +26,15 @@ def _describe(_: str, question: bytes, **__: object) -> bytes:
     """As the child does, with a registry that has every image."""
 
     def find(_: object, digest: str) -> Image:
+        part = Descriptor(media_type=MANIFEST, digest=digest, size=2)
         platform = Platform(
-            name="linux/amd64", digest=digest, created="", labels={}, settings={}, layers=(), config=b""
+            name="linux/amd64",
+            manifest=part,
+            config=part,
+            configuration=read_configuration(b"{}"),
+            layers=(),
+            annotations={},
+            documents=(b"{}", b"{}"),
         )
         return Image(digest=digest, platforms=(platform,), is_index=False)
 

@@ -9,11 +9,12 @@ from functools import partial
 from io import BytesIO
 from typing import Final
 
+from quorumseal.artifacts.image_parser import INDEX, MANIFEST
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal_addons.images import attachments
 from quorumseal_addons.images.image import inspect_image
-from quorumseal_addons.images.registry import INDEX, MANIFEST, Repository
-from quorumseal_addons.inspect.contents.registry_images import ImagePart, _save
+from quorumseal_addons.images.registry import Repository
+from quorumseal_addons.inspect.contents.registry_images import _save
 from tests.fuzz.target import Target, check_honest, refusing
 from tests.fuzz.targets.exchanges import NEXT, listening, ok
 from tests.fuzz.targets.servers import _repository
@@ -29,12 +30,14 @@ def _fetch_attachments(repository: Repository, answers: bytes) -> None:
 
 def _save_layers(repository: Repository, _: bytes) -> None:
     platform, copy = inspect_image(repository, "latest").platforms[0], BytesIO()
-    _save(ImagePart(repository=repository, platform=platform, first_layer=0), copy)
+    _save(repository, platform, copy)
     with tarfile.open(fileobj=BytesIO(copy.getvalue())) as saved:
         found = {
-            digest_of(file.read()) for each in saved.getmembers()[2:] if (file := saved.extractfile(each))
+            digest_of(file.read()) for each in saved.getmembers()[1:] if (file := saved.extractfile(each))
         }
-    check_honest(found == {each.digest for each in platform.layers}, found)
+    check_honest(
+        found == {part.digest for part in (platform.manifest, platform.config, *platform.layers)}, found
+    )
 
 
 _CALLS: Final[tuple[Callable[[Repository, bytes], None], ...]] = (
@@ -67,7 +70,10 @@ def answers() -> Iterator[bytes]:
     ours, theirs = entry | {"annotations": _MARK}, entry | {"annotations": {}}
     listed, empty = ok({"manifests": [entry]}, INDEX), ok({"manifests": []}, INDEX)
     attached = [ok({"artifactType": "kind", "layers": [entry], "annotations": _MARK}, MANIFEST), ok("a")]
-    image = {"config": {"digest": "<d1>"}, "layers": [{"digest": "<d2>", "size": 5}]}
+    image = {
+        "config": {"mediaType": "settings", "digest": "<d1>", "size": 14},
+        "layers": [{"mediaType": "text/plain", "digest": "<d2>", "size": 5}],
+    }
     written = {
         "artifactType": "kind",
         "config": {"digest": _IMAGE, "mediaType": "application/vnd.oci.empty.v1+json", "size": 2},

@@ -14,13 +14,14 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
 from cryptography.hazmat.primitives.hashes import SHA256
 
+from quorumseal.artifacts.image_parser import INDEX, MANIFEST
 from quorumseal.cli.http_client import HttpAnswer, HttpClient, NoAnswerError, fetch
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import Refusal
 from quorumseal_addons.forges.job_token import fetch_keys, open_token
 from quorumseal_addons.images import description
 from quorumseal_addons.images.reference import read_reference
-from quorumseal_addons.images.registry import INDEX, MANIFEST, Repository
+from quorumseal_addons.images.registry import Repository
 from quorumseal_addons.timestamps.tokens import open_answer
 from tests.fuzz.target import SEEDS, Target, check_honest, refusing
 from tests.stage.documents import START
@@ -113,10 +114,12 @@ def answers() -> Iterator[bytes]:
 
 
 def read_image(data: bytes) -> None:
-    """A line for each document, the last under the tag; ``<d0>`` is the digest of line 0."""
-    digests, documents = list[bytes](), dict[str, bytes]()
+    """A line for each document, the last under the tag. ``<d0>`` is line 0's digest, ``<s0>`` its size."""
+    digests, sizes, documents = list[bytes](), list[bytes](), dict[str, bytes]()
     for line in data.split(b"\n")[:10]:
         line = re.sub(rb"<d(\d)>", lambda mark: b"".join(digests[int(mark[1]) :][:1]), line)
+        line = re.sub(rb"<s(\d)>", lambda mark: b"".join(sizes[int(mark[1]) :][:1]), line)
+        sizes.append(b"%d" % len(line))
         documents["latest"] = documents[digest_of(line)] = line
         digests.append(digest_of(line).encode())
 
@@ -137,15 +140,20 @@ def read_image(data: bytes) -> None:
 
 
 def images() -> list[bytes]:
-    single = (
+    config = (
         b'{"os":"linux","architecture":"arm64","created":"2027-01-04","config":{"User":"a","Env":["A=b"],'
-        b'"Labels":{"a":"b"},"ExposedPorts":{"80/tcp":{}},"Healthcheck":{"Test":["a"]}}}\n'
-        b'{"config":{"digest":"<d0>"},"layers":[{"mediaType":"a","digest":"<d0>","size":1}]}'
+        b'"Labels":{"a":"b"},"ExposedPorts":{"80/tcp":{}},"Healthcheck":{"Test":["a"]}},'
+        b'"rootfs":{"diff_ids":["a"]}}'
     )
-    listed = (
-        b'{"mediaType":"%b","digest":"<d1>","platform":{"os":"linux","architecture":"arm64","variant":"v8"}}'
+    manifest = (
+        b'{"config":{"mediaType":"application/vnd.oci.image.config.v1+json","digest":"<d0>","size":<s0>},'
+        b'"layers":[{"mediaType":"application/vnd.oci.image.layer.v1.tar","digest":"<d0>","size":1}]}'
     )
-    return [single, b'%b\n{"manifests":[%b]}' % (single, listed % MANIFEST.encode())]
+    index = (
+        b'{"manifests":[{"mediaType":"%b","digest":"<d1>","size":<s1>,'
+        b'"platform":{"os":"linux","architecture":"arm64","variant":"v8"}}]}'
+    )
+    return [b"\n".join([config, manifest]), b"\n".join([config, manifest, index % MANIFEST.encode()])]
 
 
 @cache

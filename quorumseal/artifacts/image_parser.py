@@ -1,0 +1,366 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The only parser of image indexes, manifests and configurations, whether in a registry or in a saved image.
+
+Container runtimes disagree about unusual images. Go matches JSON field names in any case, containerd skips
+layers whose media type it does not know, and podman unpacks them. An attacker could use any such difference
+to show approvers one image while users run another. This parser does not model each runtime. It accepts only
+images that all of them read alike, and it returns everything that a runtime could act on.
+
+It never reads the contents of a layer. Its errors are clauses about "it", the image.
+"""
+
+import json
+import re
+import shlex
+from base64 import b64decode
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, Final, NoReturn
+
+from quorumseal.artifacts.image_errors import ImageError
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.refusal import quoted
+from quorumseal.value import Value, field, replace
+
+MANIFEST: Final = "application/vnd.oci.image.manifest.v1+json"
+INDEX: Final = "application/vnd.oci.image.index.v1+json"
+MANIFESTS: Final = (MANIFEST, "application/vnd.docker.distribution.manifest.v2+json")
+INDEXES: Final = (INDEX, "application/vnd.docker.distribution.manifest.list.v2+json")
+CONFIG: Final = "application/vnd.oci.image.config.v1+json"
+LAYER_COMPRESSIONS: Final = {
+    "application/vnd.oci.image.layer.v1.tar": "",
+    "application/vnd.oci.image.layer.v1.tar+gzip": ".gz",
+    "application/vnd.oci.image.layer.v1.tar+zstd": ".zst",
+    "application/vnd.docker.image.rootfs.diff.tar": "",
+    "application/vnd.docker.image.rootfs.diff.tar.gzip": ".gz",
+}
+"""The media types that every runtime unpacks, and the compression that each one declares."""
+ARTIFACT_TYPE: Final = "Artifact type"
+"""The setting that only an artifact has, such as a Helm chart. No runtime starts an artifact."""
+MAX_MANIFEST_BYTES: Final = 4 << 20
+"""For a manifest, a configuration or an attachment; registries accept no longer manifests."""
+MAX_PLATFORMS: Final = 64
+_MAX_LAYERS: Final = 1024
+_MAX_BLOB_BYTES: Final = 1 << 50
+_CONFIGS: Final = (CONFIG, "application/vnd.docker.container.image.v1+json")
+_ATTESTATION_PLATFORM: Final = "unknown/unknown"
+_ATTESTATION_LAYER: Final = "application/vnd.in-toto+json"
+_DIGEST: Final = re.compile("sha256:[0-9a-f]{64}")
+_PLATFORM_FIELDS: Final = ("os", "architecture", "variant", "os.version")
+_DESCRIPTOR_FIELDS: Final = ("mediaType", "digest", "size", "urls", "data", "annotations", "platform")
+_MANIFEST_FIELDS: Final = (
+    *("schemaVersion", "mediaType", "artifactType", "config", "layers"),
+    *("manifests", "fsLayers", "subject", "annotations"),
+)
+_SETTING_TYPES: Final[Mapping[str, type]] = {
+    "User": str,
+    "Entrypoint": list,
+    "Cmd": list,
+    "Env": list,
+    "WorkingDir": str,
+    "ExposedPorts": dict,
+    "Volumes": dict,
+    "StopSignal": str,
+    "Healthcheck": dict,
+    "Shell": list,
+    "OnBuild": list,
+}
+
+
+class Descriptor(Value):
+    """A reference from a manifest or an index to a blob or to another manifest."""
+
+    media_type: str
+    digest: str
+    size: int
+    annotations: tuple[tuple[str, str], ...] = ()
+
+
+class Configuration(Value):
+    """What an image's configuration says. All texts are chosen by whoever built the image."""
+
+    platform: str
+    created: str
+    settings: dict[str, str]
+    """How a container starts. Lists are quoted as for a shell, so that no item can hide inside another."""
+    labels: dict[str, str]
+    diff_ids: tuple[str, ...] | None
+    """The digests of the uncompressed layers, or None if it describes no file system."""
+
+
+class Platform(Value):
+    """An image for one kind of machine, or an artifact."""
+
+    name: str
+    """For example, ``linux/arm64/v8``."""
+    manifest: Descriptor
+    """Its annotations include those of the index that lists it."""
+    config: Descriptor
+    configuration: Configuration
+    layers: tuple[Descriptor, ...]
+    annotations: dict[str, str]
+    """Those of the index, the manifest and its blobs, each under a name that says where it was found."""
+    documents: tuple[bytes, bytes] = field(repr=False)
+    """The manifest and the configuration, byte for byte."""
+
+    @property
+    def digest(self) -> str:
+        return self.manifest.digest
+
+    @property
+    def size(self) -> int:
+        return sum(layer.size for layer in self.layers)
+
+
+class Image(Value):
+    """The image that one digest names."""
+
+    digest: str
+    platforms: tuple[Platform, ...]
+    is_index: bool
+    """Whether the platforms have digests of their own."""
+    attestations: frozenset[str] = frozenset()
+    """The digests of the statements that a builder has added to the index."""
+
+
+FetchDocument = Callable[[Descriptor], bytes]
+"""Returns a manifest or a configuration. The parser checks its digest and its size."""
+
+
+def refuse_image(reason: str) -> NoReturn:
+    raise ImageError("image.malformed", reason)
+
+
+def read_json(data: bytes) -> Any:
+    """Parse JSON. Refuse a repeated field name, because Go merges the values while Python keeps the last."""
+
+    def read_pairs(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+        fields = dict(pairs)
+        if len(fields) != len(pairs):
+            refuse_image("one of its JSON documents has the same field twice")
+        return fields
+
+    try:
+        return json.loads(data.decode(), object_pairs_hook=read_pairs)
+    except (ValueError, RecursionError):
+        refuse_image("one of its JSON documents is damaged")
+
+
+def read_object(value: object, *known_fields: str) -> dict[str, Any]:
+    """Return a JSON object. Refuse a known field in another case, which Go would read as that field."""
+    if not isinstance(value, dict):
+        refuse_image("one of its JSON documents lacks a required object")
+    spellings = {name.casefold(): name for name in known_fields}
+    for name in value:
+        if (usual := spellings.get(name.casefold())) and usual != name:
+            refuse_image(f"it has a field {quoted(name)}, which some runtimes read as {quoted(usual)}")
+    return value
+
+
+def read_strings(value: object) -> tuple[str, ...]:
+    if not isinstance(value, list) or not all(isinstance(item, str) for item in value):
+        refuse_image("one of its JSON documents lacks a required list of strings")
+    return tuple(value)
+
+
+def read_manifest(data: bytes, media_type: str) -> dict[str, Any]:
+    """Parse a manifest or an index, and refuse a document that could be read as either.
+
+    The media type comes from outside the bytes, so a registry could announce another one to each client.
+    """
+    fields = read_object(read_json(data), *_MANIFEST_FIELDS)
+    is_both = "manifests" in fields and not fields.keys().isdisjoint({"layers", "config"})
+    if is_both or "fsLayers" in fields or fields.get("mediaType", media_type) != media_type:
+        refuse_image("one could take this for an image, or for a list of images")
+    return fields
+
+
+def objects_in(fields: Mapping[str, Any], name: str) -> list[dict[str, Any]]:
+    found = fields.get(name)
+    if not isinstance(found, list) or not all(isinstance(item, dict) for item in found):
+        refuse_image(f"one of its JSON documents lacks the list of {name}")
+    return found
+
+
+def digest_in(descriptor: object) -> str:
+    digest = read_object(descriptor, *_DESCRIPTOR_FIELDS).get("digest")
+    if not isinstance(digest, str) or not _DIGEST.fullmatch(digest):
+        refuse_image("it names one of its parts by something other than a SHA-256 digest")
+    return digest
+
+
+def read_descriptor(value: Any) -> Descriptor:
+    digest, media_type, size = digest_in(value), value.get("mediaType"), value.get("size")
+    if not isinstance(media_type, str) or type(size) is not int or not 0 <= size < _MAX_BLOB_BYTES:
+        refuse_image("one of its parts has no valid media type or size")
+    if value.get("urls") or "foreign" in media_type or "nondistributable" in media_type:
+        raise ImageError(
+            "image.foreign_layer",
+            "one of its layers is on another server, which may change or delete it",
+            "Push the image with all its layers (dockerd: --allow-nondistributable-artifacts).",
+        )
+    if (embedded := value.get("data")) and not _is_embedded_copy(embedded, digest):
+        refuse_image("it embeds data that differs from the part that the data stands for")
+    annotations = tuple(_read_text_map(value.get("annotations")).items())
+    return Descriptor(media_type=media_type, digest=digest, size=size, annotations=annotations)
+
+
+def _is_embedded_copy(text: Any, digest: str) -> bool:
+    try:
+        data = b64decode(text, validate=True)
+    except (ValueError, TypeError):
+        return False
+    return digest_of(data) == digest
+
+
+def read_configuration(data: bytes) -> Configuration:
+    fields = read_object(
+        read_json(data), *_PLATFORM_FIELDS, "created", "config", "container_config", "rootfs"
+    )
+    runtime = read_object(fields.get("config") or {}, *_SETTING_TYPES, "Labels")
+    # Podman prefers the health check of the container in which the image was built.
+    healthcheck = read_object(fields.get("container_config") or {}, "Healthcheck").get("Healthcheck")
+    if healthcheck and healthcheck != runtime.get("Healthcheck"):
+        refuse_image("it has two different health checks")
+    diff_ids = None
+    if "rootfs" in fields:
+        diff_ids = read_strings(read_object(fields["rootfs"], "diff_ids").get("diff_ids") or [])
+    settings = {name: _read_setting(name, runtime[name]) for name in _SETTING_TYPES if runtime.get(name)}
+    for name, value in runtime.items():
+        if value and name not in (*_SETTING_TYPES, "Labels"):
+            settings[f"config {_printable(name)}"] = json.dumps(value, sort_keys=True)
+    return Configuration(
+        platform=_read_platform_name(fields),
+        created=_printable(str(fields.get("created") or "")),
+        settings=settings,
+        labels=_read_text_map(runtime.get("Labels")),
+        diff_ids=diff_ids,
+    )
+
+
+def _read_setting(name: str, value: Any) -> str:
+    if not isinstance(value, _SETTING_TYPES[name]):
+        refuse_image(f"its setting {name} has the wrong type")
+    if isinstance(value, dict):
+        return json.dumps(value)
+    return _printable(value if isinstance(value, str) else shlex.join(read_strings(value)))
+
+
+def _read_text_map(value: object) -> dict[str, str]:
+    return {_printable(name): _printable(str(text)) for name, text in read_object(value or {}).items()}
+
+
+def _printable(text: str) -> str:
+    """Escape unpaired surrogates, which JSON can hold but UTF-8 cannot."""
+    return text.encode(errors="backslashreplace").decode()
+
+
+def _read_platform_name(value: object) -> str:
+    fields = read_object(value, *_PLATFORM_FIELDS)
+    parts = read_strings([fields[name] for name in _PLATFORM_FIELDS if fields.get(name)])
+    if any("/" in part for part in parts):
+        refuse_image("the name of one of its platforms is ambiguous")
+    return _printable("/".join(parts))
+
+
+def read_image(data: bytes, media_type: str, fetch: FetchDocument) -> Image:
+    """Read the image whose manifest or index is ``data``.
+
+    Raises:
+        ImageError: The image is malformed, or two runtimes could read it differently.
+    """
+    top = Descriptor(media_type=media_type, digest=digest_of(data), size=len(data))
+    if media_type in MANIFESTS:
+        return Image(digest=top.digest, platforms=(_read_platform(top, data, fetch),), is_index=False)
+    if media_type not in INDEXES:
+        refuse_image(f"it is not an image, but has the type {quoted(media_type)}")
+    index = read_manifest(data, media_type)
+    entries = objects_in(index, "manifests")
+    if len(entries) > 2 * MAX_PLATFORMS:
+        refuse_image(f"its index lists {len(entries)} manifests, more than any image has")
+    shared = [
+        (f"of the index {name}", text) for name, text in _read_text_map(index.get("annotations")).items()
+    ]
+    platforms, attestations = list[Platform](), set[str]()
+    for entry in entries:
+        manifest, name = read_descriptor(entry), _read_platform_name(entry.get("platform") or {})
+        if manifest.media_type not in MANIFESTS:
+            refuse_image("its index lists something other than an image, such as another index")
+        document = fetch_checked(manifest, fetch)
+        if name == _ATTESTATION_PLATFORM:
+            attestations.update(_list_attestations(read_manifest(document, manifest.media_type)))
+            continue
+        platform = _read_platform(
+            replace(manifest, annotations=(*shared, *manifest.annotations)), document, fetch
+        )
+        shorter, longer = sorted([name, platform.name], key=len)  # Either can lack its end, such as /v8.
+        if shorter and not f"{longer}/".startswith(f"{shorter}/"):
+            refuse_image(f"its index says {name} of an image for {platform.name}")
+        platforms.append(replace(platform, name=longer))
+    names = {platform.name for platform in platforms}
+    if not 1 <= len(platforms) <= MAX_PLATFORMS or len(names) != len(platforms):
+        refuse_image(f"an image has 1 to {MAX_PLATFORMS} platforms, each once, this one {len(platforms)}")
+    return Image(
+        digest=top.digest, platforms=tuple(platforms), is_index=True, attestations=frozenset(attestations)
+    )
+
+
+def fetch_checked(descriptor: Descriptor, fetch: FetchDocument) -> bytes:
+    data = fetch(descriptor)
+    if (digest_of(data), len(data)) != (descriptor.digest, descriptor.size):
+        refuse_image("one of its parts does not have the declared digest and size")
+    return data
+
+
+def _list_attestations(manifest: Mapping[str, Any]) -> Iterator[str]:
+    """Yield the digests of a builder's statements. Nobody inspects them, so they must not be layers."""
+    for layer in map(read_descriptor, objects_in(manifest, "layers")):
+        if layer.media_type != _ATTESTATION_LAYER:
+            refuse_image("its index lists an image as if it were an attestation")
+        yield layer.digest
+
+
+def _read_platform(manifest: Descriptor, data: bytes, fetch: FetchDocument) -> Platform:
+    fields = read_manifest(data, manifest.media_type)
+    layers = tuple(map(read_descriptor, objects_in(fields, "layers")))
+    if len(layers) > _MAX_LAYERS:
+        refuse_image(f"it has {len(layers)} layers")
+    config = read_descriptor(fields.get("config"))
+    config_data = fetch_checked(config, fetch)
+    configuration = read_configuration(config_data)
+    if (
+        config.media_type not in _CONFIGS
+        and manifest.media_type == MANIFEST
+        and configuration.diff_ids is None
+    ):
+        described = {ARTIFACT_TYPE: _printable(config.media_type), "Artifact config": config_data.decode()}
+        described["Layer types"] = _printable(shlex.join(layer.media_type for layer in layers))
+        configuration = replace(configuration, settings=described | configuration.settings)
+    else:
+        _check_layers(config, configuration, layers)
+    places = {
+        "index entry": manifest.annotations,
+        "manifest": tuple(_read_text_map(fields.get("annotations")).items()),
+        "config": config.annotations,
+        **{f"layer {number}": layer.annotations for number, layer in enumerate(layers, 1)},
+    }
+    return Platform(
+        name=configuration.platform,
+        manifest=manifest,
+        config=config,
+        configuration=configuration,
+        layers=layers,
+        annotations={f"{place} annotation {name}": text for place in places for name, text in places[place]},
+        documents=(data, config_data),
+    )
+
+
+def _check_layers(config: Descriptor, configuration: Configuration, layers: tuple[Descriptor, ...]) -> None:
+    if config.media_type not in _CONFIGS:
+        refuse_image(
+            f"its configuration has the type {quoted(config.media_type)}, which only some runtimes run"
+        )
+    for layer in layers:
+        if layer.media_type not in LAYER_COMPRESSIONS:
+            refuse_image(f"it has a layer of the type {quoted(layer.media_type)}, which some runtimes skip")
+    if configuration.diff_ids is None or len(configuration.diff_ids) != len(layers):
+        refuse_image("its manifest and its configuration list different numbers of layers")

@@ -1,0 +1,175 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Reads the layers of a container image, and stacks them into the file system that a container sees.
+
+Runtimes stack layers in two ways. Some unpack each layer on top of the previous ones, entry by entry, and
+follow the symbolic links that they find. Others unpack each layer into an empty folder, and let overlayfs
+merge the folders. This module refuses the layers for which the two ways would leave different contents in
+one file, because an attacker could use them to hide a file from approvers.
+"""
+
+import re
+from collections.abc import Iterator, Mapping
+from posixpath import basename, dirname, join
+from typing import Final
+
+from quorumseal_addons.inspect.formats.collection import Collection
+from quorumseal_addons.inspect.formats.tar_archive import TarEntry, add_entry, read_entries
+from quorumseal_addons.inspect.formats.unpacking import Stream, UnreadableError
+
+_WHITEOUT: Final = ".wh."
+_OPAQUE: Final = ".wh..wh..opq"
+_UNUSUAL_WHITEOUT: Final = re.compile(r"(?:^|/)\.wh\.(?:[^/]*/|\.{0,2}$|\.wh\.(?!\.opq$))")
+_ESCAPED_BYTE: Final = re.compile(rb"\\x[89a-f][0-9a-f]")
+"""Bytes that are not UTF-8 are shown like this, so a name that contains it could pass for another name."""
+_MAX_LINKS: Final = 40  # Linux follows no more than this.
+
+
+class UnpackedLayer:
+    """One layer: its own files, and what it removes from the layers below."""
+
+    def __init__(self, found: Collection) -> None:
+        self.found = found
+        self.folders = set[str]()
+        """The folders that have an entry of their own."""
+        self.parents = set[str]()
+        """The folders that contain an entry, at any depth."""
+        self.whiteouts = set[str]()
+        self.opaque_folders = set[str]()
+
+
+def _check_unambiguous(is_unambiguous: object, what: str) -> None:
+    if not is_unambiguous:
+        raise UnreadableError(f"one of its layers has {what}, which runtimes unpack differently")
+
+
+def _list_parents(name: str) -> Iterator[str]:
+    while name := dirname(name):
+        yield name
+
+
+def read_layer(stream: Stream, found: Collection) -> UnpackedLayer:
+    """Read a layer into the empty collection ``found``."""
+    layer, headers = UnpackedLayer(found), dict[str, TarEntry]()
+    for entry in read_entries(stream):
+        name = found.read_name(entry.name)
+        folder, base = dirname(name), basename(name)
+        _check_unambiguous(name or entry.is_folder, "a file outside the root folder")
+        _check_unambiguous(not _ESCAPED_BYTE.search(entry.name + entry.link), "an escape sequence in a name")
+        _check_unambiguous(not _UNUSUAL_WHITEOUT.search(name) and name != _OPAQUE, "an unusual whiteout")
+        if folder not in layer.parents:
+            layer.parents.update(_list_parents(name))
+        if base == _OPAQUE:
+            # A runtime that unpacks entry by entry now deletes the subfolders that had no entry.
+            found.budget.check_time()
+            is_late = any(parent.startswith(f"{folder}/") for parent in layer.parents - layer.folders)
+            _check_unambiguous(not is_late, "a whiteout for its own files")
+            layer.opaque_folders.add(folder)
+        elif base.startswith(_WHITEOUT):
+            layer.whiteouts.add(join(folder, base.removeprefix(_WHITEOUT)))
+        elif entry.is_folder:
+            layer.folders.add(name)
+        else:
+            if entry.is_hard_link:
+                _check_hard_link(entry, headers.get(found.read_name(entry.link)))
+            headers[name] = entry
+            add_entry(stream, found, entry, name)
+    folders = layer.folders | layer.parents
+    _check_unambiguous(folders.isdisjoint(headers), "a file or link with the name of a folder")
+    _check_unambiguous(layer.whiteouts.isdisjoint({*folders, *headers}), "a whiteout for its own files")
+    return layer
+
+
+def _check_hard_link(link: TarEntry, target: TarEntry | None) -> None:
+    """Runtimes apply the header of a hard link to the file, and so to all of the file's names."""
+    _check_unambiguous(target, "a hard link to a file of another layer")
+    is_same = target and (link.mode, link.runs_as_owner) == (target.mode, target.runs_as_owner)
+    _check_unambiguous(is_same, "a hard link with other permissions than its file")
+
+
+def stack_layer(layer: UnpackedLayer, found: Collection) -> None:
+    """Apply a layer to the files of the layers below it."""
+    for name in _list_removed(layer, found.files):
+        found.remove(name)
+    for name in layer.folders & found.files.keys():
+        found.remove(name)
+    aliases = _follow_lower_links(layer, found) if layer.parents & found.files.keys() else {}
+    for name in layer.found.files:
+        copy_file(layer.found, name, found, name)
+    for alias, name in aliases.items():
+        copy_file(layer.found, name, found, alias)
+    copy_observations(layer.found, found)
+
+
+def copy_file(source: Collection, name: str, target: Collection, new_name: str) -> None:
+    target.budget.check_time()
+    target.remove(new_name)
+    target.files[new_name] = source.files[name]
+    if name in source.texts:
+        target.texts[new_name] = source.texts[name]
+    if name in source.unread:
+        target.unread.add(new_name)
+
+
+def copy_observations(source: Collection, target: Collection) -> None:
+    target.addresses |= source.addresses
+    target.abilities |= source.abilities
+    target.outside |= source.outside
+    target.duplicates |= source.duplicates
+
+
+def _list_removed(layer: UnpackedLayer, files: Mapping[str, object]) -> list[str]:
+    """Return the lower files that the layer deletes, or whose folder it replaces with a file."""
+    emptied = {*layer.whiteouts, *layer.opaque_folders, *layer.found.files}
+    is_emptied = {
+        folder: not emptied.isdisjoint([folder, *_list_parents(folder)]) for folder in {*map(dirname, files)}
+    }
+    return [name for name in files if name in layer.whiteouts or is_emptied[dirname(name)]]
+
+
+def _follow_lower_links(layer: UnpackedLayer, found: Collection) -> dict[str, str]:
+    """Return the second name of each file whose folder is a symbolic link of a lower layer.
+
+    Depending on the runtime, such a file ends up where the link leads, or in a new folder that hides the
+    link. Honest builders rely on this (ko writes to ``/var/run/ko``), so the file is listed in both places.
+    It can only be a new file: if it replaced or removed another, that one would survive in some runtimes.
+    """
+    what, aliases = "an entry below a link or file of another layer", dict[str, str]()
+    own = {*layer.folders, *layer.parents, *layer.found.files, *layer.whiteouts}
+    removals = layer.whiteouts | {join(folder, _OPAQUE) for folder in layer.opaque_folders}
+    lower_folders = {*map(dirname, found.files)}
+    lower_folders.update([parent for folder in lower_folders for parent in _list_parents(folder)])
+    for name in (*layer.folders, *layer.found.files, *removals):
+        found.budget.check_time()
+        if found.files.keys().isdisjoint(_list_parents(name)):
+            continue
+        _check_unambiguous(name not in removals, what)
+        place = join(_resolve_folder(dirname(name), found, layer), basename(name))
+        _check_unambiguous(place not in found.files and place not in layer.found.files, what)
+        if file := layer.found.files.get(name):
+            is_new = place not in own and place not in aliases and place not in lower_folders
+            _check_unambiguous(is_new and not file.link, what)
+            aliases[place] = name
+    return aliases
+
+
+def _resolve_folder(folder: str, lower: Collection, layer: UnpackedLayer) -> str:
+    """Follow the lower layers' symbolic links, unless the result depends on the order of entries."""
+    resolved, remaining, links_left = "", folder.split("/")[::-1], _MAX_LINKS
+    while remaining:
+        part = remaining.pop()
+        if part in ("", ".", ".."):
+            resolved = dirname(resolved) if part == ".." else resolved
+            continue
+        path = join(resolved, part)
+        is_unchanged = all(
+            path not in names for names in (layer.found.files, layer.whiteouts, layer.opaque_folders)
+        )
+        _check_unambiguous(is_unchanged, "an entry below a link into a folder that it also changes")
+        if (file := lower.files.get(path)) is None:
+            resolved = path
+            continue
+        links_left -= 1
+        _check_unambiguous(file.link and links_left, "an entry below a file, or below links that form a loop")
+        resolved = "" if file.link.startswith("/") else resolved
+        remaining += file.link.split("/")[::-1]
+    return resolved

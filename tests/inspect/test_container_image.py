@@ -1,0 +1,237 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whatever a runtime could act on in an image is shown to the approver, or reported as a critical finding."""
+
+import json
+import shutil
+import subprocess
+from base64 import b64encode
+from collections.abc import Callable
+from pathlib import Path
+from tarfile import LNKTYPE
+from typing import Any
+
+import pytest
+
+from quorumseal.cli.main import main
+from quorumseal_addons.images.registry import FetchedManifest
+from tests.images.small_registry import SmallRegistry, small_registry
+from tests.inspect.archives import entry, tar, tgz
+from tests.inspect.hostile_images import (
+    ATTACKS,
+    BASE,
+    EVIL,
+    LAYER,
+    UNDO,
+    ImageDraft,
+    LayerDraft,
+    add_attestation,
+    as_docker_manifest,
+    compress,
+    folder,
+    write_json,
+)
+
+Compare = Callable[[bytes | str, bytes | str], list[dict[str, Any]]]
+HONEST = ImageDraft().save()
+
+
+@pytest.fixture
+def compare(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Compare:
+    """Run ``quorumseal compare`` on two saved images, or on the addresses of two images."""
+
+    def run(old: bytes | str, new: bytes | str) -> list[dict[str, Any]]:
+        arguments = []
+        for name, image in (("old.tar", old), ("new.tar", new)):
+            if isinstance(image, bytes):
+                (tmp_path / name).write_bytes(image)
+            arguments.append(image if isinstance(image, str) else str(tmp_path / name))
+        main(["compare", "--json", *arguments])
+        result = json.loads(capsys.readouterr().out)
+        return list(result["findings"]) if "findings" in result else [{"mark": "alarm", "says": str(result)}]
+
+    return run
+
+
+def _critical(findings: list[dict[str, Any]]) -> str:
+    return "\n".join(finding["says"] for finding in findings if finding["mark"] == "alarm")
+
+
+def _push(draft: ImageDraft, registry: SmallRegistry, tag: str) -> str:
+    top = draft.write_top_descriptor()
+    for name, data in draft.files.items():
+        digest = name.removeprefix("blobs/").replace("/", ":")
+        registry.blobs[digest] = data
+        if b'"schemaVersion"' in data:
+            media_type = json.loads(data)["mediaType"]
+            registry.manifests["widget", digest] = FetchedManifest(data=data, media_type=media_type)
+    registry.manifests["widget", tag] = registry.manifests["widget", top["digest"]]
+    return f"{registry.host}/widget:{tag}"
+
+
+@pytest.mark.parametrize("attack", ATTACKS)
+def test_a_saved_image_that_runtimes_read_differently_is_a_critical_finding(
+    compare: Compare, attack: str
+) -> None:
+    draft, (change, reason) = ImageDraft(), ATTACKS[attack]
+    change(draft)
+    assert reason in _critical(compare(HONEST, draft.save()))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "attack",
+    [
+        "a layer that containerd skips",
+        "another layer's diff ID",
+        "an undeclared compression",
+        "a layer with other embedded data",
+        "a layer with an index for lazy pulling",
+        "a health check for podman alone",
+        "an attestation with a layer",
+        "a whiteout through a link",
+        "a hard link that adds the set-uid bit",
+    ],
+)
+def test_an_image_in_a_registry_is_refused_for_the_same_reasons(compare: Compare, attack: str) -> None:
+    draft, (change, reason) = ImageDraft(), ATTACKS[attack]
+    change(draft)
+    with small_registry() as registry:
+        assert reason in _critical(
+            compare(_push(ImageDraft(), registry, "1.0"), _push(draft, registry, "1.1"))
+        )
+
+
+def test_a_docker_manifest_that_is_padded_beyond_the_limit_is_not_overlooked(compare: Compare) -> None:
+    draft = ImageDraft()
+    other = as_docker_manifest(ImageDraft(layers=[LayerDraft(EVIL)], files=draft.files))
+    draft.files["manifest.json"] = write_json([other]) + b" " * (4 << 20)
+    assert "small, uncompressed document" in _critical(compare(HONEST, draft.save()))
+
+
+def test_an_archive_with_the_manifest_of_a_web_application_is_not_an_image(compare: Compare) -> None:
+    archive = tar(entry("manifest.json", '{"name": "widget"}'), entry("index.json", "{}"), entry("a.css"))
+    assert _critical(compare(archive, archive)) == ""
+
+
+def _helm_chart(version: str) -> ImageDraft:
+    chart = LayerDraft(
+        tgz(entry("widget/Chart.yaml", version)), "application/vnd.cncf.helm.chart.content.v1.tar+gzip"
+    )
+    provenance = LayerDraft(b"A signature", "application/vnd.cncf.helm.chart.provenance.v1.prov")
+    config = dict.fromkeys(("os", "architecture", "config", "rootfs")) | {
+        "name": "widget",
+        "version": version,
+    }
+    return ImageDraft(
+        [chart, provenance], config=config, config_type="application/vnd.cncf.helm.config.v1+json"
+    )
+
+
+def _with_attestation(_: str) -> ImageDraft:
+    add_attestation(draft := ImageDraft())
+    return draft
+
+
+def _with_top_layer(*entries: bytes) -> Callable[[str], ImageDraft]:
+    return lambda version: ImageDraft(
+        [LayerDraft(BASE), LayerDraft(tar(*entries, entry("version", version)))]
+    )
+
+
+HONEST_IMAGES: dict[str, Callable[[str], ImageDraft]] = {
+    "a layout with Docker's manifest": lambda _: ImageDraft(docker_manifest={}),
+    "an attestation": _with_attestation,
+    "a Helm chart": _helm_chart,
+    "a compressed layer": lambda _: ImageDraft([LayerDraft(BASE, f"{LAYER}+gzip", compress)]),
+    "an empty layer, twice": lambda _: ImageDraft([*map(LayerDraft, (BASE, tar(), tar()))]),
+    "an embedded copy": lambda _: ImageDraft(
+        [LayerDraft(BASE, descriptor={"data": b64encode(BASE).decode()})]
+    ),
+    "a deleted file": lambda _: ImageDraft([*map(LayerDraft, (BASE, EVIL, UNDO))]),
+    "an opaque folder": _with_top_layer(
+        folder("usr"), entry("usr/.wh..wh..opq"), entry("usr/bin/app", "new")
+    ),
+    "a hard link": _with_top_layer(entry("a", "a"), entry("b", kind=LNKTYPE, link="a")),
+    "a new folder below a link, as ko writes it": _with_top_layer(
+        folder("/bin/ko"), entry("/bin/ko/data", "a")
+    ),
+    "labels and annotations": lambda version: ImageDraft(
+        settings={"User": "app", "Labels": {"version": version, "org.opencontainers.image.url": version}},
+        manifest={"annotations": {"org.opencontainers.image.revision": version}},
+    ),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", HONEST_IMAGES)
+def test_an_honest_image_causes_no_warning(compare: Compare, kind: str) -> None:
+    old, new = map(HONEST_IMAGES[kind], ("first", "second"))
+    with small_registry() as registry:
+        findings = compare(_push(old, registry, "1.0"), _push(new, registry, "1.1"))
+    findings += compare(old.save(), new.save())
+    assert [finding for finding in findings if finding["mark"] in ("alarm", "warning")] == []
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("skopeo"), reason="images that skopeo writes, for want of skopeo")
+@pytest.mark.parametrize(
+    "destination",
+    [
+        "docker-archive:copy.tar:widget:1.0",
+        "oci-archive:copy.tar:1.0",
+        "--dest-compress-format=zstd oci-archive:copy.tar",
+    ],
+)
+def test_a_copy_by_skopeo_has_the_same_files(compare: Compare, tmp_path: Path, destination: str) -> None:
+    saved = ImageDraft([*map(LayerDraft, (BASE, EVIL, tar(), tar(), UNDO))]).save()
+    (tmp_path / "source.tar").write_bytes(saved)
+    command = [
+        "skopeo",
+        "--insecure-policy",
+        "copy",
+        "--quiet",
+        "oci-archive:source.tar",
+        *destination.split(),
+    ]
+    subprocess.run(command, cwd=tmp_path, check=True)
+    findings = compare(saved, (tmp_path / "copy.tar").read_bytes())
+    assert _critical(findings) == ""
+    assert any("0 changed, 0 new, 0 gone" in finding["says"] for finding in findings)
+
+
+def _with_settings(**settings: Any) -> ImageDraft:
+    return ImageDraft(settings=ImageDraft().settings | settings)
+
+
+@pytest.mark.parametrize(
+    ("draft", "mark", "quote"),
+    [
+        (_with_settings(StopSignal="SIGKILL"), "warning", "StopSignal: SIGKILL"),
+        (_with_settings(NetworkDisabled=True), "warning", "config NetworkDisabled: true"),
+        (_with_settings(User="1000:0"), "warning", "User: 1000:0"),
+        (_with_settings(User="4294967296"), "alarm", "1000"),
+        (_with_settings(Env=["LD_PRELOAD=/evil", "LD_PRELOAD="]), "alarm", "LD_PRELOAD: /evil or "),
+        (_with_settings(WorkingDir="/evil", Env=["WorkingDir="]), "warning", "WorkingDir: /evil"),
+        (_with_settings(Entrypoint=None), "fact", "Entrypoint: none (was /bin/app)"),
+        (
+            _with_settings(Labels={"RUN": "podman run --privileged"}),
+            "warning",
+            "label RUN: podman run --privileged",
+        ),
+        (
+            ImageDraft(manifest={"annotations": {"run.oci.handler": "wasm"}}),
+            "warning",
+            "manifest annotation run.oci.handler: wasm",
+        ),
+        (ImageDraft(config={"architecture": "riscv"}), "warning", "Platform: linux/riscv"),
+        (
+            ImageDraft(has_layout=False, docker_manifest={"RepoTags": ["debian:latest"]}),
+            "warning",
+            "Loaded as: debian:latest",
+        ),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_every_setting_is_shown(compare: Compare, draft: ImageDraft, mark: str, quote: str) -> None:
+    findings = compare(HONEST, draft.save())
+    assert quote in [text for finding in findings if finding["mark"] == mark for text in finding["quotes"]]
