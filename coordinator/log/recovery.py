@@ -12,7 +12,7 @@ from typing import Final
 from coordinator.log.head import Head, load_head, move_head, open_log_checkpoint
 from coordinator.log.rewind_detector import find_rewind as find_rewind
 from coordinator.storage.label_cache import LabelCache
-from coordinator.storage.location import remember_location
+from coordinator.storage.location import forget_location, has_moved
 from coordinator.storage.storage import Storage
 from coordinator.storage.transaction import Transaction
 from quorumseal.cli.refusals import ExplainedError
@@ -43,11 +43,11 @@ def import_log(
 ) -> Head:
     """Add the entries and attachments that a database lacks; none if ``check`` refuses the result.
 
-    This is also the operator's word that no replica has more: a restored database waits for nobody after it.
+    A database that lacked some entries may lack more, so it waits for its witnesses afterward.
     """
     with storage.writing() as transaction:
         head, has_pages = load_head(transaction), False
-        transaction.cache = LabelCache()
+        transaction.cache, size_before = LabelCache(), transaction.size
         for item in items:
             if isinstance(item, LogPage) and item.origin:
                 head, has_pages = _import_page(transaction, head, item, at), True
@@ -61,7 +61,8 @@ def import_log(
             raise _unusable("it holds no log")
         _check_signed(head)
         check(head)
-        remember_location(transaction.connection)
+        if transaction.size > size_before and not has_moved(transaction.connection):
+            forget_location(transaction.connection)
     return head
 
 

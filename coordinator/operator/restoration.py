@@ -7,8 +7,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from coordinator.log.backup import examine_backup, is_backup, restore_backup
-from coordinator.log.head import Head
+from coordinator.log.head import Head, load_head
 from coordinator.log.recovery import import_log, organisation_in
+from coordinator.log.rewind_detector import excuse_witness, list_awaited
 from coordinator.server.database import other_log_key
 from coordinator.server.monitor import fetch_health
 from coordinator.server.settings import CoordinatorSettings
@@ -18,6 +19,7 @@ from quorumseal.cli.refusals import ExplainedError
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import count_meter
+from quorumseal.terminal.words import names_text
 from quorumseal.value import Value
 from quorumseal.wire.link import LogPage
 from quorumseal.wire.parcels import Item, is_parcel, read_parcel
@@ -55,10 +57,10 @@ def find_organisation(files: Sequence[Path]) -> str:
 
 def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bool) -> Restored:
     """Without ``has_key``, nothing shows that the log is the true one: the root's members will know."""
-    head, former = None, None
+    former = None
     for backup in filter(is_backup, files):
         check_stopped(settings)
-        head, former = restore_backup(settings.database, backup, settings.organisation)
+        _, former = restore_backup(settings.database, backup, settings.organisation)
 
     def check_own(head: Head) -> None:
         if has_key and head.state.policy.log.key not in settings.public_log_keys():
@@ -69,8 +71,25 @@ def restore(settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bo
     for copy in sorted(lengths, key=lengths.__getitem__, reverse=True):
         with closing(Storage(settings.database, settings.organisation, create=True)) as storage:
             items = _showing_progress(copy, lengths[copy])
-            head = import_log(storage, items, at=datetime.now(UTC), check=check_own)
-    return Restored(head=head, former=former)
+            import_log(storage, items, at=datetime.now(UTC), check=check_own)
+    with closing(Storage(settings.database, settings.organisation)) as storage, storage.reading() as reader:
+        return Restored(head=load_head(reader), former=former)
+
+
+def continue_without(storage: Storage, names: Sequence[str]) -> None:
+    """Stop waiting for these witnesses.  Nothing changes unless the database waits for all of them."""
+    with storage.writing() as transaction:
+        awaited = list_awaited(transaction, load_head(transaction))
+        for name in names:
+            if name not in awaited:
+                raise ExplainedError(
+                    "usage.arguments",
+                    f"--without names {as_word(name)}, but the database waits for "
+                    f"{names_text(awaited) if awaited else 'no witness'}",
+                    "Name only witnesses that have not answered. This command lists them:",
+                    command="quorumseal coordinator restore",
+                )
+            excuse_witness(transaction, name)
 
 
 def is_stopped(settings: CoordinatorSettings) -> bool:

@@ -4,13 +4,13 @@
 import os
 import sys
 from argparse import ArgumentParser, Namespace
-from collections.abc import Sequence
-from contextlib import closing
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Final
 
 from coordinator.log.backup import abandon_database
-from coordinator.log.rewind_detector import find_rewind
+from coordinator.log.rewind_detector import list_awaited
 from coordinator.operator.invitations import direct_members, draw_invitations
 from coordinator.operator.log_changes import make_log_key, propose_log
 from coordinator.operator.new_folder import (
@@ -20,7 +20,19 @@ from coordinator.operator.new_folder import (
     open_unused_database,
     read_layout,
 )
-from coordinator.operator.restoration import Restored, check_stopped, find_organisation, is_stopped, restore
+from coordinator.operator.published_status import (
+    check_nothing_published_is_lost,
+    find_status_files,
+    is_status_file,
+)
+from coordinator.operator.restoration import (
+    Restored,
+    check_stopped,
+    continue_without,
+    find_organisation,
+    is_stopped,
+    restore,
+)
 from coordinator.server.addresses import is_loopback
 from coordinator.server.database import check_database
 from coordinator.server.founding import origin_of
@@ -42,7 +54,7 @@ from quorumseal.rules.terms import agent_keys_of
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.words import count_text
+from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import replace
 
 ABOUT: Final = """\
@@ -52,14 +64,32 @@ A backup replaces the database, which is put aside; stop the coordinator first.
 Each copy adds the entries that the database lacks. With --database, the log
 moves there, and the settings name it.
 
-If the log's key or its last entries are lost for good, --new-log proposes a
-new log to the root. Name every member's copy: what none of them has is lost.
+A restored database answers only reads until every witness has confirmed that it
+has no newer entries. Without FILE, this command lists the witnesses that have
+not answered. It fails if the database lacks a policy or an outcome that is in
+the published status.json. If that file is not in publish_to, name it as a FILE.
+
+If a witness cannot be reached, or the log's key or its last entries are lost for
+good, --new-log proposes a new log to the root. Name every member's copy: what
+none of them has is lost.
 It makes the folder if there is none; the other options are for that case."""
+_RISK: Final = (
+    "Entries that only an absent witness has are lost. If there are any, the coordinator stops "
+    "when that witness returns, until the root starts a new log."
+)
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("files", nargs="+", metavar="FILE", help="a backup, agents' copies, or both")
-    parser.add_argument("--new-log", action="store_true", help="go on in a new log, with a new key")
+    parser.add_argument("files", nargs="*", metavar="FILE", help="a backup, agents' copies, or status.json")
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--new-log", action="store_true", help="go on in a new log, with a new key")
+    choice.add_argument(
+        "--without",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="stop waiting for this witness; if it has newer entries, its return stops the coordinator",
+    )
     add_layout_options(parser)
     add_folder_option(parser)
 
@@ -67,16 +97,24 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(arguments: Namespace) -> int:
     files, layout = [*map(Path, arguments.files)], read_layout(arguments)
     with in_folder(arguments.folder) as folder:
-        organisation = find_organisation(files)
-        if os.path.lexists(folder.settings_file):
+        has_settings = os.path.lexists(folder.settings_file)
+        if logs := _backups_and_copies(files):
+            organisation = find_organisation(logs)
+        elif has_settings and layout.database is None:
+            organisation = read_settings(folder).organisation
+        else:
+            reason = "A new folder or database needs a backup or a copy of the log, and none was named"
+            next_step = "Name one as FILE, or name the coordinator's existing folder with --folder."
+            raise ExplainedError("usage.arguments", reason, next_step)
+        if has_settings:
             settings = _choose_settings(folder, layout, organisation)
             if arguments.new_log:
-                _report_new_log(*_begin_in_place(settings, files), as_json=arguments.json)
+                _report_new_log(*_begin_in_place(settings, files), files, as_json=arguments.json)
             else:
-                _report_restored(settings, _restore_in_place(settings, files), as_json=arguments.json)
+                _continue_log(settings, files, arguments.without, as_json=arguments.json)
         elif arguments.new_log:
             _report_new_log(
-                *_begin_in_new_folder(folder, organisation, layout, files), as_json=arguments.json
+                *_begin_in_new_folder(folder, organisation, layout, files), files, as_json=arguments.json
             )
         else:
             named = " ".join(map(as_word, arguments.files))
@@ -87,6 +125,10 @@ def run(arguments: Namespace) -> int:
                 command=f"quorumseal coordinator restore {named} --new-log --address HOST",
             )
     return Exit.DONE
+
+
+def _backups_and_copies(files: Sequence[Path]) -> list[Path]:
+    return [file for file in files if not is_status_file(file)]
 
 
 def _choose_settings(folder: Folder, layout: Layout, organisation: str) -> CoordinatorSettings:
@@ -110,7 +152,7 @@ def _choose_settings(folder: Folder, layout: Layout, organisation: str) -> Coord
 def _restore_in_place(
     settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bool = True
 ) -> Restored:
-    restored = restore(settings, files, has_key=has_key)
+    restored = restore(settings, _backups_and_copies(files), has_key=has_key)
     if settings.database != (former := read_settings(settings.folder).database):
         change_setting(settings.folder, "database", settings.database)
         abandon_database(former)
@@ -124,6 +166,8 @@ def _begin_in_place(
     check_stopped(settings)
     restored = _restore_in_place(settings, files, has_key=False)
     restored.require_state()
+    with _explaining(restored, "no new log was proposed"):
+        check_nothing_published_is_lost(settings, find_status_files(settings, files))
     # The former key stays in the settings if it is there: the root may prefer to wait for the lost entries.
     kept = [each for each in settings.log_key if not settings.is_missing(each)]
     change_setting(settings.folder, "log_key", [*kept, make_log_key(settings)])
@@ -138,8 +182,13 @@ def _begin_in_new_folder(
     with making_folder(folder, organisation, layout) as settings:
         if layout.database is not None:
             open_unused_database(settings).close()
-        restored = restore(settings, files, has_key=False)
+        restored = restore(settings, _backups_and_copies(files), has_key=False)
         restored.require_state()
+        try:
+            check_nothing_published_is_lost(settings, find_status_files(settings, files))
+        except ExplainedError as refusal:
+            refusal.lead = "No new log was proposed"
+            raise
         _propose_new_log(settings)
     return settings, restored
 
@@ -150,37 +199,86 @@ def _propose_new_log(settings: CoordinatorSettings) -> None:
         propose_log(storage, key, origin=origin_of(settings.organisation, key))
 
 
-def _report_restored(settings: CoordinatorSettings, restored: Restored, *, as_json: bool) -> None:
+@contextmanager
+def _explaining(restored: Restored, consequence: str) -> Iterator[None]:
+    """Add to a refusal that the database was restored nevertheless."""
     try:
-        with closing(Storage(settings.database, settings.organisation)) as storage:
-            check_database(settings, storage)
-            waits = find_rewind(storage, settings.high_water_mark)
+        yield
     except ExplainedError as refusal:
-        refusal.lead = f"{_entries_text(restored)} restored, but the coordinator cannot go on"
+        refusal.lead = f"{_entries_text(restored)} restored, but {consequence}"
         refusal.warnings += _former_text(restored)
         raise
+
+
+def _continue_log(
+    settings: CoordinatorSettings, files: Sequence[Path], without: Sequence[str], *, as_json: bool
+) -> None:
+    restored = _restore_in_place(settings, files)
+    with (
+        _explaining(restored, "the coordinator cannot go on"),
+        closing(Storage(settings.database, settings.organisation)) as storage,
+    ):
+        check_database(settings, storage)
+        check_nothing_published_is_lost(settings, find_status_files(settings, files))
+        if without:
+            continue_without(storage, without)
+        with storage.reading() as transaction:
+            awaited = list_awaited(transaction, restored.head)
     if as_json:
-        print_json({**_restored_json(restored), "waits": waits is not None})
+        print_json({**_restored_json(settings, restored, files), "waits": bool(awaited), "awaited": awaited})
         return
     screen, folder = Screen(sys.stdout), settings.folder
     screen.say(Mark.FACT, f"{_entries_text(restored)} in {as_word(address_of(settings.database))}.")
     for text in _former_text(restored):
         screen.add(text)
-    if waits is not None:
-        screen.say(Mark.WAITING, f"It will only answer reads at first: {waits}.")
-        screen.add("Once it runs, any command of theirs ends the wait, such as quorumseal list.")
+    if without:
+        screen.say(Mark.WARNING, f"The coordinator no longer waits for {names_text(without)}. {_RISK}")
+        _warn_if_not_compared(screen, settings, files)
+    if awaited:
+        _draw_wait(screen, folder, awaited)
     if is_stopped(settings):
         screen.command("Start it:", folder.command("coordinator run"))
     else:
         screen.command("See that it goes on:", folder.command("doctor"))
 
 
-def _report_new_log(settings: CoordinatorSettings, restored: Restored, *, as_json: bool) -> None:
+def _draw_wait(screen: Screen, folder: Folder, awaited: Sequence[str]) -> None:
+    screen.say(Mark.WAITING, f"These witnesses have not answered: {names_text(awaited, limit=len(awaited))}.")
+    screen.add(
+        "Until they have, the coordinator answers only reads. While it runs, a witness answers "
+        "by running any command, such as quorumseal list."
+    )
+    screen.line()
+    screen.command(
+        "If a witness cannot be reached, stop the coordinator and propose a new log to the root:",
+        folder.command("coordinator restore --new-log"),
+    )
+    # Naming one of several witnesses here would suggest giving up on that one.
+    name = as_word(awaited[0]) if len(awaited) == 1 else "NAME"
+    screen.command(
+        f"If the root cannot be reached either, continue without that witness. {_RISK}",
+        folder.command(f"coordinator restore --without {name}"),
+    )
+    screen.line()
+
+
+def _warn_if_not_compared(screen: Screen, settings: CoordinatorSettings, files: Sequence[Path]) -> None:
+    if not find_status_files(settings, files):
+        screen.say(
+            Mark.WARNING,
+            "No published status.json was found, so a lost revocation could go unnoticed. "
+            "If you can download that file, repeat this command and name it too.",
+        )
+
+
+def _report_new_log(
+    settings: CoordinatorSettings, restored: Restored, files: Sequence[Path], *, as_json: bool
+) -> None:
     state, key = restored.require_state(), fingerprint(settings.public_log_keys()[-1])
     lines = direct_members(settings, (each.name for each in agent_keys_of(state.policy)))
     if as_json:
         invitations = {name: str(each) for name, each in lines.items()}
-        print_json({**_restored_json(restored), "proposed": key, "invitations": invitations})
+        print_json({**_restored_json(settings, restored, files), "proposed": key, "invitations": invitations})
         return
     screen = Screen(sys.stdout)
     screen.say(
@@ -188,6 +286,7 @@ def _report_new_log(settings: CoordinatorSettings, restored: Restored, *, as_jso
     )
     screen.say(Mark.WARNING, f"Whatever happened after {time_text(state.ledger.at)} is given up with it.")
     screen.add("If a member's copy is missing, run this again with it before anybody signs.")
+    _warn_if_not_compared(screen, settings, files)
     for text in _former_text(restored):
         screen.add(text)
     if all(map(is_loopback, settings.address.split(","))):
@@ -208,5 +307,8 @@ def _former_text(restored: Restored) -> tuple[str, ...]:
     return (f"The former database is kept in {restored.former}.",) if restored.former else ()
 
 
-def _restored_json(restored: Restored) -> dict[str, object]:
-    return {"done": True, "entries": restored.entries, "former": restored.former}
+def _restored_json(
+    settings: CoordinatorSettings, restored: Restored, files: Sequence[Path]
+) -> dict[str, object]:
+    compared = [str(file) for file in find_status_files(settings, files)]
+    return {"done": True, "entries": restored.entries, "former": restored.former, "compared_with": compared}

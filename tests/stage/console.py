@@ -68,10 +68,11 @@ def set_up_founded(options: str = "") -> Office:
     (FOLDER / "log.key").unlink()
     write_key(FOLDER / "log.key", "log")
     type_in(f"coordinator restore {copy_log(office, 'first.parcel')}")
+    vouch_for(settings().database)
     return office
 
 
-def vouch_for(database: Path) -> None:
+def vouch_for(database: Path | str) -> None:
     """Spare a copied file of any version the wait for its witnesses."""
     with closing(Engines(str(database))) as engines, engines.writing() as connection:
         remember_location(connection)

@@ -44,6 +44,13 @@ def restore(desk: Desk, backup: Path) -> None:
     restore_backup(desk.database, backup, "acme")
 
 
+def hear_every_witness(desk: Desk, size: int) -> None:
+    with refuses("log.restored"):
+        desk.ask(version="2.0")
+    for name in ("alice", "bob", "carol"):
+        desk.writer.hear(f"acme/{name}", ORIGIN, size)
+
+
 def test_the_mark_stops_all_entries_until_the_lost_end_is_back(desk: Desk) -> None:
     replica = set_back(desk, in_place=True)
     with refuses("log.rewound", "it has 2 entries, and the high-water mark knows of 8"):
@@ -51,6 +58,7 @@ def test_the_mark_stops_all_entries_until_the_lost_end_is_back(desk: Desk) -> No
     assert "coordinator restore" in desk.writer.obstacles()[0].command
     assert find_rewind(desk.writer.storage, desk.mark) is not None
     import_log(desk.writer.storage, replica, at=desk.now)
+    hear_every_witness(desk, 8)
     desk.release("2.0")
     desk.check_stored()
 
@@ -69,6 +77,7 @@ def test_a_member_shows_it_where_the_mark_was_lost_too_and_no_restart_forgets(de
     with refuses("log.rewound"):
         desk.ask(version="2.0")
     import_log(desk.writer.storage, replica, at=desk.now)
+    hear_every_witness(desk, 8)
     desk.release("2.0")
 
 
@@ -122,6 +131,23 @@ def test_it_waits_for_the_last_witness_who_may_know_of_a_veto_whatever_their_thr
     for name in ("alice", "bob"):
         desk.writer.hear(f"acme/{name}", ORIGIN, 2)
     with refuses("log.restored", "carol"):
+        desk.ask(version="2.0")
+
+
+def test_answers_outlast_a_restart_but_not_a_second_restore(desk: Desk, tmp_path: Path) -> None:
+    set_back(desk, loses_mark=True)
+    for name in ("alice", "bob"):
+        desk.writer.hear(f"acme/{name}", ORIGIN, 2)
+    with refuses("log.restored", "answered: carol"):
+        desk.ask(version="2.0")
+    desk.restart()
+    with refuses("log.restored", "answered: carol"):
+        desk.ask(version="2.0")
+    write_backup(desk.database, tmp_path / "second", "acme")
+    desk.stop()
+    restore(desk, tmp_path / "second")
+    desk.restart()
+    with refuses("log.restored", "answered: alice, bob and carol"):
         desk.ask(version="2.0")
 
 

@@ -36,6 +36,8 @@ def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_cop
     team.serve()
     assert "restored or moved" in team.run(OPERATOR, "doctor", ends=3).text
     team.run(OPERATOR, f"coordinator restore {team.carry_log('carol', OPERATOR)}")
+    for name in ("alice", "bob", "carol"):
+        team.run(name, "list")
     eventually((folder / "published/widget@1.0.quorumseal.json").exists)
 
     team.run(OPERATOR, "coordinator rotate-key")

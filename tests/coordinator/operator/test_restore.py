@@ -84,7 +84,7 @@ def test_a_backup_behind_the_high_water_mark_needs_an_agents_copy(database_url: 
     assert type_in("coordinator restore monday", ends=3).code == "log.rewound"
     assert type_in("coordinator restore first.parcel", ends=3).code == "log.rewound"
     restored = type_in(f"coordinator restore first.parcel {copy_log(office, 'copy')} monday --json").json
-    assert (restored["entries"], restored["waits"]) == (office.state.size, False)
+    assert (restored["entries"], restored["waits"]) == (office.state.size, True)
 
 
 @pytest.mark.slow

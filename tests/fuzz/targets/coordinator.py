@@ -33,6 +33,7 @@ from coordinator.process.clock import LogClock
 from coordinator.process.limits import Limits
 from coordinator.publication.publisher import Publisher
 from coordinator.server.host import CoordinatorHost
+from coordinator.storage.location import remember_location
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
 from quorumseal.kernel.documents import write_payload
@@ -89,6 +90,7 @@ class _Site:
         self._storage = Storage(str(file), "acme", create=True)
         import_log(self._storage, _OFFICE.items(), at=_NOW)
         with self._storage.writing() as transaction:
+            remember_location(transaction.connection)
             for name, page in ("erin", None), ("dan", _PAGE):
                 invited = Voucher(name=name, key=key(f"{name}/invitation"), expires=_NOW + DAY, page=page)
                 put(transaction, invited.key.id, invited)

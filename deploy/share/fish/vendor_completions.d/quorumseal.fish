@@ -321,6 +321,7 @@ complete -c quorumseal -n '__quorumseal_after "coordinator backup *"' -l folder 
 complete -c quorumseal -n '__quorumseal_after "coordinator backup *"' -l json -d 'write the answer as JSON'
 complete -c quorumseal -n '__quorumseal_after "coordinator restore *"' -F
 complete -c quorumseal -n '__quorumseal_after "coordinator restore *"' -l new-log -d 'go on in a new log, with a new key'
+complete -c quorumseal -n '__quorumseal_after "coordinator restore *"' -l without -x -d 'stop waiting for this witness; if it has newer entries, its return stops the coordinator'
 complete -c quorumseal -n '__quorumseal_after "coordinator restore *"' -l address -x -d 'where colleagues reach it; the port is 7443 if left out'
 complete -c quorumseal -n '__quorumseal_after "coordinator restore *"' -l listen -x -d 'default: the address'"'"'s port'
 complete -c quorumseal -n '__quorumseal_after "coordinator restore *"' -l database -x -d 'postgresql://USER@HOST/NAME; default: a file'
