@@ -11,7 +11,8 @@ from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.refusal import Refusal
-from quorumseal.rules.notes import Extension, RequestNotes
+from quorumseal.rules.blocks import keys_of
+from quorumseal.rules.notes import Block, Extension, RequestNotes
 from tests.audit.desk import AuditedOffice, ask, check
 from tests.stage.documents import DAY, HOUR, MINUTE, approval, rejection, sign, subject
 from tests.stage.keys import secret
@@ -175,6 +176,17 @@ def test_each_breach_of_the_coordinator_is_named(
     assert (answer.exit, answer.out.startswith("✗ acme's coordinator broke its rules")) == (3, True)
     assert words in answer.text
     assert [each["code"] for each in ask(office, "breaches")] == codes.split()
+
+
+def test_a_request_that_stays_open_after_its_requester_was_blocked_is_a_breach() -> None:
+    office = AuditedOffice()
+    request = office.ask("rita")
+    keys = keys_of("rita", office.state.policy, office.state.root)
+    block = Block(signer="rita", signed_at=office.now, policy=request.policy, owner="rita", keys=keys)
+    office.force("note", sign(block, "rita").to_json())
+    (breach,) = ask(office, "breaches")
+    assert breach["code"] == "left-open"
+    assert "left widget@1.0 open, though that was void" in breach["says"]
 
 
 def test_a_flood_of_one_breach_hides_no_other() -> None:

@@ -48,6 +48,8 @@ TESTS: Final = (
     "tests/coordinator/log",
     "tests/signer_agent/releases",
     "tests/signer_agent/organisation",
+    "tests/compatibility/test_other_versions.py",
+    "tests/seams/test_calls.py",
     "tests/forges/test_job_review.py",
     "tests/forges/test_door.py",
     "tests/images/test_requests.py",

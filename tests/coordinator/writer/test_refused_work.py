@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The writer refuses work that it could not sign or store, and leaves the log unchanged."""
+
+import logging
+from contextlib import closing
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+from coordinator.process.clock import LogClock
+from coordinator.storage.failures import CannotWriteError
+from coordinator.storage.storage import Storage
+from coordinator.writer.writer import Batch, Writer
+from tests.stage.desk import Desk, eventually, refuses
+from tests.stage.documents import sign
+from tests.stage.keys import secret
+from tests.stage.office import witnessed_log
+
+DISK_FULL = CannotWriteError("No space left on device")
+
+
+def test_work_that_begins_a_log_cannot_also_append_to_the_previous_log(desk: Desk) -> None:
+    """No checkpoint would cover the last entry of the previous log."""
+    proposal = desk.propose(log=witnessed_log(origin="log.acme.example/2"))
+
+    def append_and_begin(batch: Batch) -> None:
+        batch.step.submit(sign(desk.draft(), "rita"))
+        batch.step.adopt(proposal)
+
+    with pytest.raises(ValueError, match="begins a log"):
+        desk.writer.run(append_and_begin).result()
+    desk.check_stored()
+
+
+def test_a_policy_whose_log_key_is_missing_is_refused_without_an_outage(
+    desk: Desk, caplog: pytest.LogCaptureFixture
+) -> None:
+    with refuses("coordinator.log_key"):
+        desk.change(log=witnessed_log(by="log/lost"))
+    assert [record for record in caplog.records if record.levelno >= logging.CRITICAL] == []
+    desk.check_stored()
+
+
+def test_a_writer_does_not_start_on_a_database_file_that_it_cannot_write(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with closing(Storage(str(tmp_path / "database"), "acme", create=True)) as storage:
+        monkeypatch.setattr(storage, "writing_in", Mock(side_effect=DISK_FULL))
+        with closing(Writer(storage, lambda: [secret("log")], clock=LogClock())) as writer:
+            with refuses(DISK_FULL.code):
+                writer.start()
+            assert not writer.is_serving
+
+
+def test_an_outage_lasts_until_the_disk_has_room_again(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+    """An empty commit succeeds even on a full disk, so it must not end the outage."""
+    writer, check_room = desk.writer, Mock(side_effect=DISK_FULL)
+    with monkeypatch.context() as patch:
+        patch.setattr(writer.storage.engines, "check_room", check_room)
+        writer.run(lambda _: writer._record_failure(DISK_FULL)).result()
+        eventually(lambda: check_room.call_count > 1 or not writer.obstacles())
+        assert [obstacle.code for obstacle in writer.obstacles()] == [DISK_FULL.code]
+    eventually(lambda: not writer.obstacles())

@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Each function that accepts a proposal or a policy file applies the shared checks."""
+
+from datetime import timedelta
+
+import pytest
+
+from quorumseal.governance.checks import MAX_POLICY_LIFE, check_change, check_founding
+from quorumseal.governance.drafts import Past, draft, keyring_of
+from quorumseal.governance.founding import read_founders, rehearse_founding
+from quorumseal.governance.plan import plan_of
+from quorumseal.governance.policy_file import read_plan
+from quorumseal.kernel.signers import MAX_SIGNERS
+from quorumseal.value import replace
+from tests.governance.acme import FILE, GovernedOffice, first_proposal, refusal_of, with_policy
+from tests.kernel.answers import MALFORMED, answer
+from tests.stage.documents import DAY, START
+from tests.stage.keys import key
+
+ALICES_KEYS = (key("alice"), key("alice/witness"))
+
+
+@pytest.mark.parametrize("lifetime", [timedelta(0), MAX_POLICY_LIFE + DAY], ids=["expired", "too long"])
+def test_a_signer_refuses_a_change_that_has_expired_or_lasts_over_two_years(lifetime: timedelta) -> None:
+    office = GovernedOffice()
+    proposal = with_policy(office.wish(), expires=office.now + lifetime)
+    refusal = refusal_of(lambda: check_change(proposal, office.memory, at=office.now))
+    assert "not within the next two years" in refusal
+
+
+def test_a_founder_refuses_a_founding_without_a_root() -> None:
+    proposal = replace(first_proposal(), root_payload=None)
+    refusal = refusal_of(lambda: check_founding(proposal, "acme", "alice", ALICES_KEYS, at=START))
+    assert "does not found acme" in refusal
+
+
+def test_a_founder_refuses_a_founding_in_which_a_signing_key_is_also_an_agent_key() -> None:
+    honest = first_proposal()
+    assert honest.root is not None
+    keyring = keyring_of(honest.policy)
+    keyring = replace(keyring, agents={**keyring.agents, "ci": key("ci")})
+    hostile = draft(plan_of(honest.root, honest.policy), keyring, Past(), at=START)
+    assert answer(check_founding, hostile, "acme", "alice", ALICES_KEYS, at=START) == "proposal.agents"
+
+
+def test_nobody_is_invited_whose_name_is_too_long_for_a_witness() -> None:
+    file = FILE.replace("acme", "a" * 64)
+    assert read_founders(file.replace("rita", "r" * 63))
+    assert answer(read_founders, file.replace("rita", "r" * 64)) == MALFORMED
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "says"),
+    [
+        ('without_keys = ["pat"]', 'without_keys = ["pat", "zoe"]', "without_keys names zoe"),
+        ("[root]", '[witnesses]\nmembers = ["bob", "zoe"]\nthreshold = 1\n[root]', "[witnesses] names zoe"),
+        ('turns = ["engineering", "security"]', 'turns = ["engineering", "legal"]', "turns names legal"),
+    ],
+)
+def test_a_rehearsal_refuses_a_policy_file_with_an_unknown_name(old: str, new: str, says: str) -> None:
+    plan = read_plan(FILE.replace(old, new))
+    assert says in refusal_of(lambda: rehearse_founding(plan, at=START))
+
+
+def test_people_and_machines_together_cannot_exceed_the_limit_on_signers() -> None:
+    machines = "".join(f"machine{number} = []\n" for number in range(MAX_SIGNERS - 1))
+    file = FILE.replace("[machines]\n", f"[machines]\n{machines}")
+    assert "room for 1,000 signers" in refusal_of(lambda: read_founders(file))
