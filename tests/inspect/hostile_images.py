@@ -45,6 +45,8 @@ BASE: Final = tar(
 )
 EVIL: Final = tar(folder("usr"), folder("usr/bin"), entry("usr/bin/evil", "evil"))
 UNDO: Final = tar(folder("usr"), folder("usr/bin"), entry("usr/bin/.wh.evil"))
+RUN_LINK: Final = tar(folder("run"), folder("var"), symlink("var/run", "../run"))
+KO_DATA: Final = tar(folder("/var/run/ko"), entry("/var/run/ko/data", "data"))
 
 
 @dataclass
@@ -299,6 +301,19 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
         _with_layers(EVIL, tar(entry("bin/evil", "harmless"))),
         "below a link",
     ),
+    "a folder that hides a link": (_with_layers(tar(folder("bin/tools"))), "below a link"),
+    "a link that is used, and then replaced": (
+        _with_layers(tar(entry("bin/app", "evil"), folder("bin"))),
+        "below a link",
+    ),
+    "ko's folder behind another link": (
+        _with_layers(tar(symlink("var/run", "/usr")), KO_DATA),
+        "below a link",
+    ),
+    "ko's folder over an earlier file": (
+        _with_layers(RUN_LINK, tar(entry("run/ko/data", "evil")), KO_DATA),
+        "below a link",
+    ),
     "a file below a link of its own layer": (
         _with_layers(tar(symlink("tools", "usr/bin"), entry("tools/app", "evil"))),
         "name of a folder",
@@ -352,7 +367,7 @@ def _generate_layer(random: Random) -> LayerDraft:
     for path in random.sample(_PATHS, random.randint(1, 3)):
         parent, _, base = path.rpartition("/")
         parts = path.split("/")
-        if random.random() < 0.5:
+        if random.random() < 0.7:
             entries += [folder("/".join(parts[:depth])) for depth in range(1, len(parts))]
         name = random.choice(["", "", "./", "/"]) + path
         mode = random.choice([0o644, 0o644, 0o755, 0o4755])
@@ -386,6 +401,8 @@ def generate_image(seed: int) -> tuple[bytes, list[str]]:
     random, draft, attacks = Random(seed), ImageDraft(), [*ATTACKS][seed : seed + 1]
     if not attacks:
         draft.layers += [_generate_layer(random) for _ in range(random.randint(1, 4))]
+        if random.random() < 0.1:
+            draft.add_layers(RUN_LINK, KO_DATA)
         for name, values in _SETTINGS.items():
             draft.settings |= {name: random.choice(values)} if random.random() < 0.3 else {}
         if random.random() < 0.2:

@@ -20,7 +20,9 @@ from tests.inspect.hostile_images import (
     ATTACKS,
     BASE,
     EVIL,
+    KO_DATA,
     LAYER,
+    RUN_LINK,
     UNDO,
     ImageDraft,
     LayerDraft,
@@ -152,9 +154,7 @@ HONEST_IMAGES: dict[str, Callable[[str], ImageDraft]] = {
         folder("usr"), entry("usr/.wh..wh..opq"), entry("usr/bin/app", "new")
     ),
     "a hard link": _with_top_layer(entry("a", "a"), entry("b", kind=LNKTYPE, link="a")),
-    "a new folder below a link, as ko writes it": _with_top_layer(
-        folder("/bin/ko"), entry("/bin/ko/data", "a")
-    ),
+    "data below a link, as ko writes it": lambda _: ImageDraft([*map(LayerDraft, (BASE, RUN_LINK, KO_DATA))]),
     "labels and annotations": lambda version: ImageDraft(
         settings={"User": "app", "Labels": {"version": version, "org.opencontainers.image.url": version}},
         manifest={"annotations": {"org.opencontainers.image.revision": version}},

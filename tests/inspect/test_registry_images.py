@@ -78,7 +78,6 @@ def compare(registry: SmallRegistry, layers: Sequence[bytes], **runs: Any) -> li
         ([BASE, EMPTY, app("1.1", entry("etc/profile.d/x.sh", "x"))], {}, ["etc/profile.d/x.sh"]),
         ([BASE, EMPTY, app("1.1", entry("etc/cron.d/x", "x"))], {}, ["etc/cron.d/x"]),
         ([BASE, EMPTY, app("1.1", entry("etc/cron.d", kind=LINK, link="/app"))], {}, ["etc/cron.d"]),
-        ([BASE, EMPTY, app("1.1", entry("srv/data/x", "x"))], {}, ["etc/cron.d/x"]),  # through a lower link
         ([BASE, EMPTY, app("1.0")], {"User": "0"}, ["app"]),
         (
             [BASE, EMPTY, app("1.0")],
@@ -92,6 +91,14 @@ def test_an_image_is_compared_with_the_one_before(
 ) -> None:
     found = compare(registry, layers, **runs)
     assert [name for change in found for name in change.quotes] == named
+
+
+def test_a_file_that_is_written_through_a_link_of_a_shared_layer_is_a_critical_finding(
+    registry: SmallRegistry,
+) -> None:
+    found = compare(registry, [BASE, EMPTY, app("1.1", entry("srv/data/x", "x"))])
+    assert found[0].mark is Mark.ALARM
+    assert "an entry below a link" in found[0].says
 
 
 def test_a_lower_file_that_is_no_longer_covered_counts_again(registry: SmallRegistry) -> None:

@@ -21,7 +21,7 @@ _OPAQUE: Final = ".wh..wh..opq"
 _UNUSUAL_WHITEOUT: Final = re.compile(r"(?:^|/)\.wh\.(?:[^/]*/|\.{0,2}$|\.wh\.(?!\.opq$))")
 _ESCAPED_BYTE: Final = re.compile(rb"\\x[89a-f][0-9a-f]")
 """Bytes that are not UTF-8 are shown like this, so a name that contains it could pass for another name."""
-_MAX_LINKS: Final = 40  # Linux follows no more than this.
+_KO_LINK, _KO_FOLDER, _KO_TARGET = "var/run", "var/run/ko/", "run/ko/"
 
 
 class UnpackedLayer:
@@ -31,8 +31,8 @@ class UnpackedLayer:
         self.found = found
         self.folders = set[str]()
         """The folders that have an entry of their own."""
-        self.parents = set[str]()
-        """The folders that contain an entry, at any depth."""
+        self.implied_folders = set[str]()
+        """The folders that had no entry yet when something was put into them, at any depth."""
         self.whiteouts = set[str]()
         self.opaque_folders = set[str]()
 
@@ -56,12 +56,11 @@ def read_layer(stream: Stream, found: Collection) -> UnpackedLayer:
         _check_unambiguous(name or entry.is_folder, "a file outside the root folder")
         _check_unambiguous(not _ESCAPED_BYTE.search(entry.name + entry.link), "an escape sequence in a name")
         _check_unambiguous(not _UNUSUAL_WHITEOUT.search(name) and name != _OPAQUE, "an unusual whiteout")
-        if folder not in layer.parents:
-            layer.parents.update(_list_parents(name))
+        layer.implied_folders.update(set(_list_parents(name)) - layer.folders)
         if base == _OPAQUE:
             # A runtime that unpacks entry by entry now deletes the subfolders that had no entry.
             found.budget.check_time()
-            is_late = any(parent.startswith(f"{folder}/") for parent in layer.parents - layer.folders)
+            is_late = any(implied.startswith(f"{folder}/") for implied in layer.implied_folders)
             _check_unambiguous(not is_late, "a whiteout for its own files")
             layer.opaque_folders.add(folder)
         elif base.startswith(_WHITEOUT):
@@ -73,7 +72,7 @@ def read_layer(stream: Stream, found: Collection) -> UnpackedLayer:
                 _check_hard_link(entry, headers.get(found.read_name(entry.link)))
             headers[name] = entry
             add_entry(stream, found, entry, name)
-    folders = layer.folders | layer.parents
+    folders = layer.folders | layer.implied_folders
     _check_unambiguous(folders.isdisjoint(headers), "a file or link with the name of a folder")
     _check_unambiguous(layer.whiteouts.isdisjoint({*folders, *headers}), "a whiteout for its own files")
     return layer
@@ -88,15 +87,16 @@ def _check_hard_link(link: TarEntry, target: TarEntry | None) -> None:
 
 def stack_layer(layer: UnpackedLayer, found: Collection) -> None:
     """Apply a layer to the files of the layers below it."""
-    for name in _list_removed(layer, found.files):
+    # Depending on the runtime, such an entry goes where the link leads, or into a folder that hides the link.
+    crossed = layer.implied_folders & found.files.keys()
+    is_ko_data = crossed == {_KO_LINK} and _is_ko_data(layer, found)
+    _check_unambiguous(is_ko_data or not crossed, "an entry below a link or file of another layer")
+    for name in (*_list_removed(layer, found.files), *layer.folders):
         found.remove(name)
-    for name in layer.folders & found.files.keys():
-        found.remove(name)
-    aliases = _follow_lower_links(layer, found) if layer.parents & found.files.keys() else {}
     for name in layer.found.files:
         copy_file(layer.found, name, found, name)
-    for alias, name in aliases.items():
-        copy_file(layer.found, name, found, alias)
+        if is_ko_data:
+            copy_file(layer.found, name, found, _KO_TARGET + name.removeprefix(_KO_FOLDER))
     copy_observations(layer.found, found)
 
 
@@ -126,50 +126,16 @@ def _list_removed(layer: UnpackedLayer, files: Mapping[str, object]) -> list[str
     return [name for name in files if name in layer.whiteouts or is_emptied[dirname(name)]]
 
 
-def _follow_lower_links(layer: UnpackedLayer, found: Collection) -> dict[str, str]:
-    """Return the second name of each file whose folder is a symbolic link of a lower layer.
+def _is_ko_data(layer: UnpackedLayer, lower: Collection) -> bool:
+    """Return whether a layer only adds new files to ``/var/run/ko``, as the builder ko does.
 
-    Depending on the runtime, such a file ends up where the link leads, or in a new folder that hides the
-    link. Honest builders rely on this (ko writes to ``/var/run/ko``), so the file is listed in both places.
-    It can only be a new file: if it replaced or removed another, that one would survive in some runtimes.
+    In most base images ``/var/run`` is a link to ``/run``, so these files are listed in both folders.
     """
-    what, aliases = "an entry below a link or file of another layer", dict[str, str]()
-    own = {*layer.folders, *layer.parents, *layer.found.files, *layer.whiteouts}
-    removals = layer.whiteouts | {join(folder, _OPAQUE) for folder in layer.opaque_folders}
-    lower_folders = {*map(dirname, found.files)}
-    lower_folders.update([parent for folder in lower_folders for parent in _list_parents(folder)])
-    for name in (*layer.folders, *layer.found.files, *removals):
-        found.budget.check_time()
-        if found.files.keys().isdisjoint(_list_parents(name)):
-            continue
-        _check_unambiguous(name not in removals, what)
-        place = join(_resolve_folder(dirname(name), found, layer), basename(name))
-        _check_unambiguous(place not in found.files and place not in layer.found.files, what)
-        if file := layer.found.files.get(name):
-            is_new = place not in own and place not in aliases and place not in lower_folders
-            _check_unambiguous(is_new and not file.link, what)
-            aliases[place] = name
-    return aliases
-
-
-def _resolve_folder(folder: str, lower: Collection, layer: UnpackedLayer) -> str:
-    """Follow the lower layers' symbolic links, unless the result depends on the order of entries."""
-    resolved, remaining, links_left = "", folder.split("/")[::-1], _MAX_LINKS
-    while remaining:
-        part = remaining.pop()
-        if part in ("", ".", ".."):
-            resolved = dirname(resolved) if part == ".." else resolved
-            continue
-        path = join(resolved, part)
-        is_unchanged = all(
-            path not in names for names in (layer.found.files, layer.whiteouts, layer.opaque_folders)
-        )
-        _check_unambiguous(is_unchanged, "an entry below a link into a folder that it also changes")
-        if (file := lower.files.get(path)) is None:
-            resolved = path
-            continue
-        links_left -= 1
-        _check_unambiguous(file.link and links_left, "an entry below a file, or below links that form a loop")
-        resolved = "" if file.link.startswith("/") else resolved
-        remaining += file.link.split("/")[::-1]
-    return resolved
+    folders = (_KO_FOLDER, _KO_TARGET)
+    return (
+        lower.files[_KO_LINK].link in ("/run", "../run")
+        and not any(name == "run" or f"{name}/".startswith(folders) for name in lower.files)
+        and all(f"{name}/".startswith(_KO_FOLDER) for name in layer.folders)
+        and all(name.startswith(_KO_FOLDER) and not file.link for name, file in layer.found.files.items())
+        and not (layer.whiteouts or layer.opaque_folders)
+    )

@@ -84,7 +84,7 @@ def pairs() -> Iterator[bytes]:
     system = {"usr/": "", "usr/bin/": "", "bin@": "usr/bin", "usr/bin/su*": "su", "start.sh": "#!/bin/sh\nid"}
     for old_files, new_files in (
         ({"app/": "", "app/a.js": "1"}, {"app/": "", "app/a.js": "2", "app/b.js": "eval(a)"}),
-        ({"usr/bin/.wh.su": ""}, {"bin/id*": "id", "start.sh": "#!/bin/sh\nsu"}),
+        ({"usr/bin/.wh.su": ""}, {"usr/bin/id*": "id", "start.sh": "#!/bin/sh\nsu"}),
         ({"usr/": "", "usr/bin/": "", "usr/bin/su": "su"}, {"usr/": ""}),
     ):
         yield b"3" + _OTHER.join(map(_written, (system, old_files, new_files)))
