@@ -29,6 +29,7 @@ nav:
       - docs/manuals/other-tools.md
   - Release:
       - docs/manuals/requester.md
+      - docs/manuals/policy-change.md
       - docs/manuals/evidence.md
       - docs/manuals/images.md
       - docs/manuals/ci.md

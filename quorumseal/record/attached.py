@@ -42,6 +42,11 @@ class Attached:
         notes = request_notes(statement) if isinstance(statement, Request) else self.notes(statement)
         return UNREADABLE_TEXT if isinstance(notes, Unreadable) else self.text(notes.reason)
 
+    def renews(self, decision: Decision) -> str | None:
+        """Return the digest of the earlier approval that an approval repeats without a new review."""
+        notes = self.notes(decision)
+        return notes.renews if isinstance(decision, Approval) and isinstance(notes, DecisionNotes) else None
+
     def text(self, digest: str | None) -> str | None:
         if digest is None:
             return None

@@ -17,6 +17,7 @@ from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.cases import Case, Ending
 from quorumseal.rules.history import History
 from quorumseal.rules.notes import Report, Unreadable
+from quorumseal.rules.renewal import is_from_job, is_resumable, who_can_renew
 from quorumseal.rules.standing import Condition, Standing, standing_of
 from quorumseal.rules.state import LogState
 from quorumseal.rules.turns import who_could_veto
@@ -57,9 +58,12 @@ class Task(StrEnum):
     REPORT = "report"
     RATIFY = "ratify"
     ASK_AGAIN = "ask-again"
+    RESUME = "resume"
+    RERUN_JOB = "rerun-job"
     WITNESS = "witness"
     VETO = "veto"
     DECIDE = "decide"
+    RENEW = "renew"
 
 
 class NextStep(Value):
@@ -156,6 +160,7 @@ def make_record(
         next=(
             *_steps_after(case, verdict, requests, cases, state),
             *_steps_of_open(requests, by_digest, state),
+            *_steps_after_policy_change(requests, cases, state, at),
         ),
     )
 
@@ -223,6 +228,19 @@ def _steps_of_open(
             yield NextStep(who=holders, do=Task.VETO, request=request.digest)
         elif request.awaits:
             yield NextStep(who=request.awaits, do=Task.DECIDE, request=request.digest)
+
+
+def _steps_after_policy_change(
+    requests: Sequence[RequestRecord], cases: Sequence[Case], state: LogState, at: datetime
+) -> Iterator[NextStep]:
+    for request, case in zip(requests, cases, strict=True):
+        if is_resumable(case, cases, state, at=at):
+            if is_from_job(case):
+                yield NextStep(who=(request.requester,), do=Task.RERUN_JOB, request=request.digest)
+            else:
+                yield NextStep(who=(case.request.signer,), do=Task.RESUME, request=request.digest)
+        elif names := who_can_renew(case, cases, request.awaits, state) if request.awaits else ():
+            yield NextStep(who=names, do=Task.RENEW, request=request.digest)
 
 
 def _able(names: Iterable[str], state: LogState) -> tuple[str, ...]:

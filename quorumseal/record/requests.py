@@ -45,6 +45,8 @@ class SeatedApproval(Value):
     despite: tuple[str, ...]
     """The codes of the warnings that were shown."""
     wrote: str | None = None
+    is_renewed: bool = False
+    """Whether it repeats an approval from before a policy change, without a new review."""
 
 
 class RoleRecord(Value):
@@ -79,6 +81,8 @@ class RequestRecord(Value):
     commits_at: datetime | None
     """The end of its veto window, once that runs."""
     ending: Ending | None
+    is_interrupted: bool
+    """Whether a policy change ended it."""
     ended_by: tuple[str, ...]
     seats: tuple[RoleRecord, ...]
     findings: tuple[SharedFinding, ...] = field(repr=False)
@@ -156,6 +160,7 @@ def record_requests(
             deadline=min(case.deadline, last_chance(ceremony)),
             commits_at=None if ending else commits_at(case, state),
             ending=ending,
+            is_interrupted=case.is_interrupted,
             ended_by=_find_enders(case, tally, ending),
             seats=_record_seats(case, tally, turns, attached),
             findings=findings[_subject_of(case)],
@@ -206,6 +211,7 @@ def _record_seats(
         return SeatedApproval(
             who=name,
             by_passkey=name in tally.by_passkey,
+            is_renewed=all(map(attached.renews, decisions)),
             at=approvals[name][-1][0],
             despite=tuple(dict.fromkeys(code for each in decisions for code in attached.despite(each))),
             wrote=next((reason for reason in reversed(reasons) if reason is not None), None),

@@ -6,7 +6,7 @@ from datetime import datetime
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.quorum import count_seats
-from quorumseal.kernel.statements import Approval, Rejection, Request
+from quorumseal.kernel.statements import Approval, Request
 from quorumseal.kernel.tally import count
 from quorumseal.refusal import Refusal
 from quorumseal.rules.cases import Case, Ending
@@ -32,8 +32,7 @@ def find_ending(case: Case, state: LogState, history: History, *, at: datetime) 
 
 
 def _find_decided(case: Case, state: LogState) -> Ending | None:
-    ceremony = case.ceremony
-    has_rejection = any(isinstance(each.decision, Rejection) for each in ceremony.decisions)
+    ceremony, has_rejection = case.ceremony, case.has_rejection
     # Approvals alone change nothing that is asked here.
     tally = (
         count(ceremony, ceremony.policy, state.blocked) if has_rejection or state.blocked else case.opening

@@ -139,6 +139,8 @@ def _seat_mark(role: RoleRecord, request: RequestRecord) -> Mark:
 def _seat_words(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
     def person(approval: SeatedApproval) -> str:
         name = "you" if approval.who == viewer.name else approval.who
+        if approval.is_renewed:
+            return f"{name} (renewed)"
         return f"{name} (by passkey)" if approval.by_passkey else name
 
     if calm := [person(each) for each in role.signed if not each.despite]:

@@ -33,7 +33,7 @@ _ENDED: Final = {
     Ending.CANCELLED: "was cancelled",
     Ending.EXPIRED: "expired",
     Ending.SUPERSEDED: "was replaced by another request",
-    Ending.VOID: "is void: a key was blocked, the policy changed, or a quota was used up",
+    Ending.VOID: "is void: a key was blocked, or a quota was used up",
 }
 _VOID: Final[Mapping[Condition | None, str]] = {
     Condition.REVOKED_KEY: "counts no more: it needs a key that was revoked",
@@ -98,6 +98,8 @@ def request_line(record: Record, request: RequestRecord, viewer: Viewer) -> tupl
 
 
 def _ended_words(request: RequestRecord) -> str:
+    if request.is_interrupted:
+        return "was interrupted by a policy change"
     by = f" by {names_text(request.ended_by)}" if request.ended_by else ""
     return _ENDED[request.ending or Ending.EXPIRED] + by
 
@@ -135,10 +137,13 @@ def next_commands(record: Record, viewer: Viewer) -> list[tuple[str, str]]:
     """Return labels and commands, the most pressing last.  This viewer may run each that names no other."""
     release = f"{record.product}@{record.version}"
     several = sum(each.is_open for each in record.requests) > 1
-    commands = []
+    commands: list[tuple[str, str]] = []
     for step in sorted(record.next, key=lambda each: viewer.name in each.who):
         is_ambiguous = several and step.do is not Task.REPORT
         which = f" --request {step.request[7:19]}" if step.request and is_ambiguous else ""
+        if step.do in (Task.RESUME, Task.RENEW):
+            commands += _commands_after_policy_change(step, viewer)
+            continue
         if _awaits_others_to_stop(step, record, viewer):
             label = f"Call {names_text(step.who, 'or', limit=3)} to run:"
             commands.append((label, f"quorumseal approve {release}{which}"))
@@ -150,6 +155,17 @@ def next_commands(record: Record, viewer: Viewer) -> list[tuple[str, str]]:
     if record.is_stopped:
         commands.insert(0, status_command(viewer))
     return commands
+
+
+def _commands_after_policy_change(step: NextStep, viewer: Viewer) -> Iterator[tuple[str, str]]:
+    """These commands name no release, because each handles all of the signer's requests at once."""
+    if step.do is Task.RENEW:
+        if viewer.name in step.who:
+            yield "Renew your earlier approvals:", f"quorumseal approve --again{viewer.options}"
+    elif viewer.name in step.who:
+        yield "Resume your interrupted requests:", f"quorumseal start --again{viewer.options}"
+    else:
+        yield f"Ask {names_text(step.who)} to resume it:", "quorumseal start --again"
 
 
 def stale_signatures_text(record: Record, policy: Policy) -> str | None:
@@ -187,6 +203,12 @@ def _commands_for(step: NextStep, record: Record, viewer: Viewer) -> Iterator[tu
             yield "To veto it:", "reject", " --why TEXT"
         case Task.DECIDE | Task.WITNESS | Task.VETO:
             yield "Wait for it:", "wait", ""
+        case Task.RERUN_JOB:
+            yield (
+                "If the coordinator does not resume it within a minute, rerun the CI job. To check:",
+                "wait",
+                "",
+            )
         case Task.RATIFY if is_mine:
             yield "Ask the full quorum to ratify it:", "start", ""
         case Task.REPORT if is_mine:

@@ -16,7 +16,7 @@ from quorumseal_addons.forges.job_token import Ask, check_token, fetch_keys, fin
 
 
 def check_job(request: Request, evidence: Mapping[str, bytes], terms: Terms, *, at: datetime) -> Finding:
-    """Return what the token proves.  ``at`` is when the log took the request.
+    """Return what the token proves.  ``at`` is when the log first took the request, before any resumption.
 
     The finding's only quote is ``commit HASH``.  The agent compares that commit with the provenance.
     """

@@ -10,15 +10,38 @@ from quorumseal.rules.blocks import keys_of
 from quorumseal.rules.history import History
 from quorumseal.rules.policies import LoggedPolicy
 from quorumseal.rules.proposals import Proposal, awaited_signers
+from quorumseal.rules.renewal import find_backlog
 from quorumseal.rules.state import LogState
 from quorumseal.rules.terms import unblocks_of
 from quorumseal.terminal.times import day_text, time_text
-from quorumseal.terminal.words import names_text
+from quorumseal.terminal.words import count_text, names_text
 from quorumseal_addons.notifications.notification import Notification, everybody, members
 from quorumseal_addons.notifications.reminders import find_calendar, in_working_time
 
 WARNING_DAYS: Final = (60, 30, 7, 1)
 """So long before a policy expires."""
+_MAX_LISTED_RELEASES: Final = 10
+_BACKLOG_MESSAGES: Final = {
+    "resume": (
+        "Resume {} after a policy change",
+        "One command resumes all of your requests.",
+        "quorumseal start --again",
+        timedelta(0),
+    ),
+    "rerun-job": (
+        "Rerun the CI jobs of {} after a policy change",
+        "The coordinator could not resume these requests, so their CI jobs must run again.",
+        "",
+        timedelta(minutes=1),
+    ),
+    "renew": (
+        "Renew your approval of {} after a policy change",
+        "The requests are open again. One command renews your approvals without a second review.",
+        "quorumseal approve --again",
+        timedelta(minutes=1),
+    ),
+}
+"""Subject, advice, command, and delay. The delay lets a whole batch of requests be resumed first."""
 
 
 def draw_policy_news(
@@ -26,6 +49,7 @@ def draw_policy_news(
 ) -> Iterator[Notification]:
     yield from _draw_blocks(state, history)
     yield from _draw_adoption(state, history)
+    yield from _draw_backlog(state, history, at)
     yield from (
         _ask_root(each, state, at) for each in proposals if each.policy.history == state.policy.lineage
     )
@@ -67,6 +91,32 @@ def _draw_adoption(state: LogState, history: History) -> Iterator[Notification]:
             paragraphs=(said,),
             command="quorumseal policy show",
         )
+
+
+def _draw_backlog(state: LogState, history: History, at: datetime) -> Iterator[Notification]:
+    """Each person gets one message about all of their interrupted requests, instead of one per request."""
+    backlog = find_backlog(state, history, at=at)
+    for kind, cases_by_person in (
+        ("resume", backlog.to_resume),
+        ("rerun-job", backlog.to_rerun),
+        ("renew", backlog.to_renew),
+    ):
+        subject, advice, command, delay = _BACKLOG_MESSAGES[kind]
+        for name, cases in cases_by_person.items():
+            newest = max(cases, key=lambda case: case.chain[0].position)
+            releases = names_text([case.release for case in cases], limit=_MAX_LISTED_RELEASES)
+            due = time_text(min(case.deadline for case in cases))
+            yield Notification(
+                kind=kind,
+                about=f"{state.policy.digest} {newest.request.digest}",
+                at=max(case.ended_at or case.chain[0].entry.at for case in cases) + delay,
+                to=frozenset({name}),
+                subject=subject.format(count_text(len(cases), "request")),
+                paragraphs=(
+                    f"A policy change interrupted {releases}. {advice} The first deadline is {due}.",
+                ),
+                command=command,
+            )
 
 
 def _ask_root(proposal: Proposal, state: LogState, at: datetime) -> Notification:

@@ -45,13 +45,29 @@ class RequestNews:
                 yield from self._draw_veto_window(request.commits_at)
         elif request.is_open:
             invited = sorted(who_is_asked(self._case, self._state))
-            yield from (self._ask(each) for each in invited)
+            yield from filter(self._is_worth_sending, map(self._ask, invited))
             if request.action is Action.BREAK_GLASS:
                 yield self._alarm(everybody(self._state) - {*invited}, "break-glass", "is asked for")
             elif request.awaits:
                 yield self._tell_unanswered()
-        elif self._case.ended_at is not None and not self._case.is_committed:
+        elif self._case.ended_at is not None and not (self._case.is_committed or self._continues()):
             yield self._tell_ending(self._case.ended_at)
+
+    def _continues(self) -> bool:
+        """Return whether an interrupted request was or can be resumed, which ``policy_news`` reports."""
+        request, record = self._request, self._record
+        later = record.requests[record.requests.index(request) + 1 :]
+        return request.is_interrupted and (
+            any(step.request == request.digest for step in record.next)
+            or any((other.requester, other.action) == (request.requester, request.action) for other in later)
+        )
+
+    def _is_worth_sending(self, invitation: Notification) -> bool:
+        """One message covers all of a person's renewals. Reminders and revocations still go out singly."""
+        is_first = invitation.round.startswith(str(self._asked_at))
+        steps = (step for step in self._record.next if step.request == self._request.digest)
+        can_renew = any(step.do is Task.RENEW and invitation.to <= set(step.who) for step in steps)
+        return not (is_first and can_renew and self._request.action is Action.RELEASE)
 
     def _ask(self, name: str) -> Notification:
         request, now = self._request, self._record.as_of

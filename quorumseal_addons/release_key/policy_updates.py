@@ -23,6 +23,7 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.objects import Between, Digest, JsonObject
 from quorumseal.refusal import Refusal
+from quorumseal.rules.notes import Unreadable
 from quorumseal.rules.policies import load_policy
 from quorumseal.rules.state import LogState
 from quorumseal.seams.calls import AddOnCall
@@ -64,7 +65,8 @@ def find_unconfirmed_keys(state: LogState, receipts: Iterable[Envelope]) -> list
     """
     payload = write_payload(PolicyReceipt(policy=state.policy.digest))
     current = [receipt for receipt in receipts if receipt.payload == payload]
-    shared = state.terms.holders.key if state.terms.holders else None
+    holders = None if isinstance(state.terms, Unreadable) else state.terms.holders
+    shared = holders.key if holders else None
     keys = (listed.key for listed in state.policy.release_keys if listed.key.id != shared)
     return [key for key in keys if not any(map(key.has_signed, current))]
 

@@ -38,13 +38,14 @@ yes. Files that you do not name are looked for in the folder "artifacts" of
 your settings, then in the present one.
 
   quorumseal approve widget@1.0 widget.tar.gz
-  quorumseal approve --again     all that must be approved afresh"""
+  quorumseal approve --again     renew your approvals after a policy change, and
+                                 approve the releases that a revoked key made void"""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("release", nargs="?", metavar="RELEASE", help="PRODUCT@VERSION")
     add_file_options(parser)
-    parser.add_argument("--again", action="store_true", help="approve all that a revoked key made void")
+    parser.add_argument("--again", action="store_true", help="approve resumed requests and void releases")
     add_request_option(parser)
     add_consent_options(parser, why="what colleagues and auditors should know")
     add_agent_options(parser)

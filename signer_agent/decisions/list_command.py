@@ -10,6 +10,7 @@ from quorumseal.cli.refusals import Exit, ExplainedError
 from quorumseal.record.marks import Mark
 from quorumseal.record.record import Record
 from quorumseal.rules.cases import newest_releases
+from quorumseal.rules.renewal import find_backlog
 from quorumseal.rules.turns import tally_of
 from quorumseal.terminal.record_screen import draw_list
 from quorumseal.terminal.screen import print_json
@@ -39,10 +40,16 @@ def run(arguments: Namespace) -> int:
         records = desk.agent.records(releases[: arguments.limit])
         records.sort(key=lambda each: not each.awaits(desk.name))
         has_more = len(releases) > len(records)
+        backlog = find_backlog(desk.agent.state, desk.agent.history, at=now())
+        to_resume, to_renew = backlog.to_resume.get(desk.name, []), backlog.to_renew.get(desk.name, [])
         if desk.as_json:
-            print_json({"releases": plain(records), "more": has_more, "current": desk.is_current})
+            again = {
+                "to_resume": [case.release for case in to_resume],
+                "to_renew": [case.release for case in to_renew],
+            }
+            print_json({"releases": plain(records), "more": has_more, "current": desk.is_current, **again})
         else:
-            _draw(desk, records, has_more=has_more)
+            _draw(desk, records, has_more=has_more, to_resume=len(to_resume), to_renew=len(to_renew))
             if desk.agent.state.policy.expires <= now():
                 desk.screen.say(Mark.ALARM, "The policy has expired, so nothing can be released.")
                 desk.screen.command("The root must renew it:", desk.command("policy edit --renew"))
@@ -70,11 +77,15 @@ def _order_releases(desk: Desk, product: str | None, count: int) -> list[Release
     return list(dict.fromkeys(releases))
 
 
-def _draw(desk: Desk, records: Sequence[Record], *, has_more: bool) -> None:
+def _draw(desk: Desk, records: Sequence[Record], *, has_more: bool, to_resume: int, to_renew: int) -> None:
     screen, mine = desk.screen, [each for each in records if each.awaits(desk.name)]
-    if mine:
+    if to_resume:
+        screen.say(Mark.WAITING, f"A policy change interrupted {to_resume:,} of your requests.")
+    if to_renew:
+        screen.say(Mark.WAITING, f"After a policy change, you can renew {to_renew:,} of your approvals.")
+    if len(mine) > to_renew:
         screen.say(Mark.WAITING, f"{count_text(len(mine), 'release waits', 'releases wait')} for you.")
-    else:
+    elif not (to_resume or to_renew):
         screen.say(Mark.FACT, "Nothing waits for you." if records else "Nobody has asked for a release yet.")
     if not records:
         return
@@ -86,7 +97,11 @@ def _draw(desk: Desk, records: Sequence[Record], *, has_more: bool) -> None:
     release = Release(records[0].product, records[0].version)
     still_open = [each for each in records[0].requests if each.is_open]
     awaiting = next((each.digest for each in still_open if desk.name in each.awaits), None)
-    if awaiting is None:
+    if to_resume:
+        screen.command("Resume all of your requests:", desk.command("start --again"))
+    elif to_renew:
+        screen.command("Renew all of your approvals:", desk.command("approve --again"))
+    elif awaiting is None:
         screen.command("More about one:", desk.command(f"show {release.word}"))
     else:
         which = f" {request_option(desk.agent.state.open[awaiting].request)}" if len(still_open) > 1 else ""

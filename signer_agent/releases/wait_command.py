@@ -22,8 +22,9 @@ ABOUT: Final = """\
 Wait until all that is asked about a release is decided. Meanwhile your agent
 is a witness, so that an approved release is published.
 
-Exit codes: 0 published, 3 rejected, cancelled or expired, 4 revoked, held or
-lapsed, 5 still waiting, 6 published by break-glass, 7 cannot tell now."""
+Exit codes: 0 published, 3 rejected, cancelled, expired or interrupted by a
+policy change, 4 revoked, held or lapsed, 5 still waiting, 6 published by
+break-glass, 7 cannot tell now."""
 
 _MAX_CALL_SECONDS: Final = 30.0
 _PAUSE_SECONDS: Final = 0.2

@@ -12,11 +12,13 @@ from quorumseal.record.record import Record
 from quorumseal.refusal import Refusal
 from quorumseal.rules.cases import Case, cases_of
 from quorumseal.rules.proposals import awaited_signers
+from quorumseal.rules.renewal import find_backlog
 from quorumseal.rules.state import case_of
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.verdict_line import Viewer, next_commands, request_line, verdict_line
 from signer_agent.agent import Agent
 from signer_agent.signing.pending import open_proposals
+from signer_agent.signing.statements import now
 
 MAX_TOLD_ENTRIES: Final = 1000
 PROPOSAL_SECONDS: Final = 600.0
@@ -45,6 +47,11 @@ class Watch:
         elif self._policy != state.policy.digest:
             self._screen.say(Mark.WARNING, "There is a new policy.")
             self._screen.command("Read it:", agent.home.command("policy show"))
+            if own := find_backlog(state, agent.history, at=now()).to_resume.get(name):
+                self._screen.say(
+                    Mark.WAITING, f"The policy change interrupted {len(own):,} of your requests."
+                )
+                self._screen.command("Resume them:", agent.home.command("start --again"))
             self.waiting, self._asks_at = [], 0
         cases = state.open.values() if self._seen is None else self._changed_cases(agent, self._seen)
         for release in dict.fromkeys((each.request.product, each.request.version) for each in cases):

@@ -270,3 +270,19 @@ def test_unreadable_content_makes_the_audit_incomplete_and_is_no_breach(
     answer = check(office)
     assert (answer.exit != 0, ask(office, "breaches")) == (True, [])
     assert f"This version cannot read {content}, so the audit is incomplete" in answer.text
+
+
+def test_the_audit_names_a_renewal_and_reports_a_false_one_as_a_breach() -> None:
+    office = AuditedOffice()
+    request = office.approve(office.ask(), "alice", notes={})
+    original = office.case(request).ceremony.decisions[0].decision.digest
+    office.change()
+    resumed = office.approve(office.resume(request), "alice", "engineering", notes={"renews": original})
+    rows = ask(office, "approvals")
+    assert ([row["renews"] for row in rows], ask(office, "breaches")) == ([None, original], [])
+    assert rows[1]["says"].endswith("by renewing an earlier approval without a new review")
+    false = approval("carol", resumed, office.now, "security", notes={"renews": original})
+    office.force("statement", false.to_json(), resumed)
+    force_commit(office, resumed)
+    (breach,) = ask(office, "breaches")
+    assert "It took carol's approval" in breach["says"]

@@ -13,17 +13,20 @@ import pytest
 
 from coordinator.publication.publisher import Publisher
 from coordinator.server.host import CoordinatorHost
+from quorumseal.cli.refusals import ExplainedError
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import Refusal
 from quorumseal.rules.cases import Case, cases_of
 from quorumseal.rules.notes import require_readable
+from quorumseal.rules.renewal import find_predecessors
 from quorumseal.value import replace
 from quorumseal.wire.connection import start_for_job
 from quorumseal.wire.invitations import certificate_fingerprint
 from quorumseal.wire.messages import SERVICE
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from quorumseal_addons.forges import door
+from quorumseal_addons.forges.job_resumption import JobResumer
 from quorumseal_addons.forges.job_token import Ask
 from tests.stage.documents import HOUR, rejection, subject
 from tests.stage.issuer import Issuer, issuing, rsa_key, write_token
@@ -179,3 +182,42 @@ def test_without_the_key_that_the_policy_lists_nothing_is_asked(entrance: Entran
         with pytest.raises(Refusal) as raised:
             entrance.send(entrance.mint())
         assert raised.value.code == code
+
+
+def change_policy(entrance: Entrance, **changes: Any) -> None:
+    proposal = entrance.served.propose("alice bob", **changes)
+    entrance.served.writer.run(lambda batch: batch.step.adopt(proposal)).result()
+
+
+def test_the_coordinator_resumes_a_jobs_request_once_after_each_policy_change(entrance: Entrance) -> None:
+    entrance.send(entrance.mint())
+    resumer = JobResumer(entrance.host, secret("ci"))
+    for _ in range(2):
+        change_policy(entrance)
+        resumer.work()
+        JobResumer(entrance.host, secret("ci")).work()  # The coordinator has restarted.
+    cases = entrance.cases()
+    assert (cases[-1].ending, find_predecessors(cases[-1], cases), len(cases)) == (None, cases[:2], 3)
+
+
+def test_it_does_not_resume_a_request_whose_token_the_new_policy_refuses(entrance: Entrance) -> None:
+    entrance.send(entrance.mint())
+    change_policy(
+        entrance, notes=replace(require_readable(entrance.served.state.terms), accounts=None).to_json()
+    )
+    JobResumer(entrance.host, secret("ci")).work()
+    assert not entrance.served.state.open
+
+
+def test_it_tries_again_if_the_issuer_was_down(entrance: Entrance, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(_: str) -> None:
+        raise ExplainedError("job.issuer", "The issuer is down", "")
+
+    entrance.send(entrance.mint())
+    change_policy(entrance)
+    resumer = JobResumer(entrance.host, secret("ci"))
+    with monkeypatch.context() as patch:
+        patch.setattr("quorumseal_addons.forges.job_review.fetch_keys", fail)
+        assert refusal_of(resumer.work).code == "job.issuer"
+    resumer.work()
+    assert len(entrance.served.state.open) == 1

@@ -24,7 +24,7 @@ from tests.inspect.test_provenance import DIGEST as ATTESTED_DIGEST
 from tests.inspect.test_provenance import GITHUB as ATTESTATION
 from tests.inspect.test_provenance import SOURCE as ATTESTED_SOURCE
 from tests.stage.agents import open_laptops
-from tests.stage.documents import ARTIFACT, DAY, GOOD, HOUR, need, rule, signer, subject
+from tests.stage.documents import ARTIFACT, DAY, GOOD, HOUR, MINUTE, need, rule, signer, subject
 from tests.stage.issuer import COMMIT, Issuer, issuing, rsa_key
 from tests.stage.office import ASKERS, POLICY, QUORUM, TERMS
 from tests.stage.people import People
@@ -313,3 +313,43 @@ def test_a_forge_that_this_version_does_not_know_does_not_switch_the_token_check
     acme.ask(files={TOKEN_FILE: None, "a.xml": None})
     assert not acme.machine_approves()
     assert acme.people.refused("alice", "approve widget@1.0 --yes").code == "policy.unreadable"
+
+
+@pytest.fixture
+def interrupted(acme: Acme) -> Request:
+    """A job asked two hours ago and alice approved, so the token has long expired."""
+    request = acme.ask()
+    acme.people.run("alice", "approve widget@1.0 --yes")
+    acme.people.office.now -= 2 * MINUTE  # Each ``resume`` advances the clock by a minute.
+    return request
+
+
+def test_a_resumed_job_request_is_renewed_and_reviewed_by_the_time_of_the_first(
+    acme: Acme, interrupted: Request
+) -> None:
+    acme.people.office.change()
+    acme.people.office.resume(interrupted)
+    acme.people.run("alice", "approve --again --yes")
+    acme.people.run("carol", "approve widget@1.0 --yes")
+    assert acme.machine_approves()
+    assert acme.people.cases()[-1].is_committed
+
+
+@pytest.mark.parametrize("setting", ["jobs", "accounts"])
+def test_a_renewal_checks_the_token_against_the_new_policy(
+    acme: Acme, interrupted: Request, setting: str
+) -> None:
+    settings: Any = acme.people.office.terms.to_json()
+    settings[setting][0]["repository_id" if setting == "jobs" else "number"] = "1"
+    acme.people.office.change(notes=settings)
+    acme.people.office.resume(interrupted)
+    answer = acme.people.refused("alice", "approve --again --yes --json")
+    assert answer.json["left_out"] == {"widget@1.0": "job.token"}
+
+
+def test_an_old_token_does_not_reopen_a_canceled_request(acme: Acme, interrupted: Request) -> None:
+    office = acme.people.office
+    office.change()
+    office.reject(office.resume(interrupted), "bob")
+    office.resume(interrupted)
+    acme.check_nobody_approves("not valid at the time")

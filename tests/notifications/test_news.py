@@ -12,6 +12,7 @@ from quorumseal.value import replace
 from quorumseal_addons.notifications.reminders import reminder_times
 from tests.notifications.stage import EVERYBODY, PostOffice
 from tests.stage.documents import DAY, HOUR, MINUTE, names, need, rule, signer
+from tests.stage.issuer import Issuer
 from tests.stage.keys import key
 from tests.stage.office import ASKERS, POLICY, TERMS
 from tests.stage.table import for_each_row
@@ -236,3 +237,50 @@ def test_people_are_still_called_to_veto_under_settings_that_this_version_cannot
     office.force_request("rita", "break-glass")
     assert office.told()["Break-glass: decide now on widget 1.0"] == "alice bob carol dan"
     assert not office.host.troubles
+
+
+def test_a_policy_change_sends_each_person_one_message_about_all_interrupted_requests() -> None:
+    office = PostOffice()
+    requests = [office.approve(office.ask(version=version), "alice") for version in ("1.0", "2.0", "3.0")]
+    office.told()
+    office.change()
+    assert office.told(MINUTE) == {
+        "acme has a new policy": EVERYBODY,
+        "Resume 3 requests after a policy change": "rita",
+    }
+    assert office.inbox.messages[-1].command == "quorumseal start --again"
+    for request in requests:
+        office.resume(request)
+    assert office.told(MINUTE) == {
+        "Renew your approval of 3 requests after a policy change": "alice",
+        **{f"Decide on widget {request.version}": "bob carol dan" for request in requests},
+    }
+    assert office.message("alice").command == "quorumseal approve --again"
+    assert office.told(MINUTE) == {}
+
+
+def test_a_phone_approver_gets_a_new_link_and_a_request_that_cannot_be_resumed_is_reported() -> None:
+    office = PostOffice(
+        signers=WITH_PHONE, rules=(rule("release", (need("engineering"), need("security", 2)), ASKERS),)
+    )
+    request = office.approve(office.ask(), "alice erin/phone")
+    office.reject(office.ask(version="2.0"), "bob")
+    office.told()
+    office.change()
+    assert office.told(MINUTE)["widget 2.0 was interrupted by a policy change"] == "rita"
+    resumed = office.approve(office.resume(request), "alice bob")
+    office.told()
+    assert (office.message("erin").link or "").endswith(f"/#{resumed.digest.removeprefix('sha256:')}/erin")
+
+
+def test_the_person_behind_a_job_hears_only_if_the_coordinator_has_not_resumed_it() -> None:
+    office = PostOffice(notes=Issuer().terms(machine="ci").to_json())
+    first, _ = (office.ask("ci", version=version, on_behalf_of="rita") for version in ("1.0", "2.0"))
+    office.told()
+    office.change()
+    assert office.told() == {"acme has a new policy": EVERYBODY}
+    office.resume(first)
+    told = office.told()
+    assert [subject for subject in told if "rita" in told[subject]] == [
+        "Rerun the CI jobs of 1 request after a policy change"
+    ]

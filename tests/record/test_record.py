@@ -15,6 +15,7 @@ from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import DecisionNotes, Evidence, Extension, Reminder, Report
 from quorumseal.value import plain, replace
 from tests.stage.documents import DAY, HOUR, MINUTE, START, approval, rejection, revoked_keys, subject
+from tests.stage.issuer import Issuer
 from tests.stage.office import POLICY, ROLES, witnessed_log
 from tests.stage.records import BUILT, SCRIPT, CarefulOffice
 from tests.stage.table import for_each_row
@@ -92,7 +93,7 @@ STORIES = [
         "cut short by a policy",
         then(asked(), lambda o: o.change(signers=POLICY.signers[:-1])),
         "cancelled",
-        "",
+        "resume rita",
     ),
     ("veto window", lambda o: o.approve(o.ask("rita", "break-glass")), "waiting", "veto bob dan"),
     ("break-glass", released("break-glass"), "published", f"{REPORT}; {RATIFY}"),
@@ -298,3 +299,21 @@ def test_a_record_says_that_notes_are_unreadable_and_still_names_who_can_veto() 
     assert {event.wrote for event in record.timeline} == {UNREADABLE_TEXT}
     assert [shared.finding.code for shared in record.findings] == ["findings-missing"]
     assert [(step.do, step.who) for step in record.next] == [(Task.VETO, ("bob", "dan"))]
+
+
+def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> None:
+    office = CarefulOffice(notes=Issuer().terms(machine="ci").to_json())
+    request = office.approve(office.ask(), "alice", notes={})
+    original = office.case(request).ceremony.decisions[0].decision.digest
+    office.ask("ci", on_behalf_of="bob")
+    office.change()
+    assert [(step.do, step.who) for step in office.record().next] == [
+        (Task.RESUME, ("rita",)),
+        (Task.RERUN_JOB, ("bob",)),
+    ]
+    resumed = office.resume(request)
+    assert (office.record().next[-1].do, office.record().next[-1].who) == (Task.RENEW, ("alice",))
+    office.approve(resumed, "alice", "engineering", notes={"renews": original})
+    record = office.record()
+    assert record.request(resumed.digest).seats[0].signed[0].is_renewed
+    assert record.timeline[-1].what == "renewed their approval without a new review"

@@ -28,6 +28,7 @@ from quorumseal.rules.history import MemoryStore
 from quorumseal.rules.notes import Block, RequestNotes, require_readable
 from quorumseal.rules.proposals import Proposal, sign_proposal, signed_policy_of
 from quorumseal.rules.publication import make_bundle, make_status
+from quorumseal.rules.renewal import draft_resumed_request
 from quorumseal.rules.state import LogState, advance, outcomes_of
 from quorumseal.rules.step import Step
 from quorumseal.rules.terms import AgentKey, Terms
@@ -176,6 +177,14 @@ class Office:
         for label in by.split():
             self.submit(approval(label, asked, self.now, roles, checks, **changes))
         return asked
+
+    def resume(self, interrupted: Request, by: str | None = None, **changes: Any) -> Request:
+        """Repeat an interrupted request under the current policy."""
+        self.now += MINUTE
+        draft = draft_resumed_request(self.case(interrupted), self.state.policy.digest, at=self.now)
+        request = with_digest(replace(draft, **changes))
+        self.submit(sign(request, by or request.signer))
+        return request
 
     def reject(self, asked: Request, by: str, roles: str = ROLES) -> Request:
         self.submit(rejection(by, asked, self.now, roles))

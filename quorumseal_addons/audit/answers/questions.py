@@ -39,7 +39,7 @@ QUESTIONS: Final[dict[str, tuple[Inquiry, Callable[[Audit], Iterator[AuditRow]]]
     ),
     "approvals": (
         Inquiry("who approved or rejected what?", "decision", "decisions",
-              "release action signer decision roles checks despite passkey key why"),
+              "release action signer decision roles checks despite passkey key why renews"),
         release_answers.list_decisions,
     ),
     "people": (

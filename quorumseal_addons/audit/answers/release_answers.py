@@ -114,6 +114,8 @@ def list_decisions(audit: Audit) -> Iterator[AuditRow]:
             named = [each for each in roles if each != EVERYONE]
             how = f" for {names_text(named)}" if named else ""
             how += f", despite {warnings_text(despite)}" if despite else ""
+            renews = attached.renews(said)
+            how += ", by renewing an earlier approval without a new review" if renews else ""
             yield AuditRow(
                 at=logged.entry.at,
                 mark=Mark.WARNING if despite else Mark.FACT,
@@ -130,5 +132,6 @@ def list_decisions(audit: Audit) -> Iterator[AuditRow]:
                     "passkey": signed.key.is_passkey,
                     "key": fingerprint(signed.key),
                     "why": reason,
+                    "renews": renews,
                 },
             )

@@ -31,7 +31,13 @@ _BADGES: Final = {
     State.LAPSED: Badge("stop", "Lapsed"),
 }
 _BREAK_GLASS: Final = Badge("glass", "Break-glass")
-_OWED: Final = {Task.REPORT: "to report", Task.RATIFY: "to ask again", Task.ASK_AGAIN: "to ask again"}
+_OWED: Final = {
+    Task.REPORT: "to report",
+    Task.RATIFY: "to ask again",
+    Task.ASK_AGAIN: "to ask again",
+    Task.RESUME: "to resume it",
+    Task.RERUN_JOB: "to rerun the CI job",
+}
 
 
 class ReleaseRow(Value):

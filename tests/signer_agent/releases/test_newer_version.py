@@ -21,7 +21,7 @@ pytestmark = pytest.mark.slow
         ("rita", f"break-glass widget@3.0 {ARTIFACT} --why Urgent."),
         ("rita", "revoke widget@0.9 --why Broken."),
         ("rita", "extend widget@1.0 --deadline 1d"),
-        ("alice", "approve widget@1.0 --despite unreadable --why Hurry."),
+        ("alice", "approve widget@1.0 --despite notes-unreadable --why Hurry."),
         ("alice", "policy edit --renew"),
         ("alice", "policy sign"),
     ],

@@ -86,7 +86,7 @@ complete -c quorumseal -n '__quorumseal_after "start *"' -l download -x -d 'the 
 complete -c quorumseal -n '__quorumseal_after "start *"' -l waive -x -d 'ask to do without it'
 complete -c quorumseal -n '__quorumseal_after "start *"' -l lift -d 'free it from the revocations and holds that apply'
 complete -c quorumseal -n '__quorumseal_after "start *"' -l for -x -d 'as a machine: the person you ask for'
-complete -c quorumseal -n '__quorumseal_after "start *"' -l again -d 'ask again for all that a revoked key made void'
+complete -c quorumseal -n '__quorumseal_after "start *"' -l again -d 'repeat interrupted requests and void releases'
 complete -c quorumseal -n '__quorumseal_after "start *"' -l as-job -x -d 'in a pipeline: ask that coordinator by the forge'"'"'s token'
 complete -c quorumseal -n '__quorumseal_after "start *"' -l print-audience -d 'only print what that token must be made for'
 complete -c quorumseal -n '__quorumseal_after "start *"' -l deadline -x -d 'time to decide, such as 12h, 2d or 3bd (business days)'
@@ -189,7 +189,7 @@ complete -c quorumseal -n '__quorumseal_after "review *"' -l out -rF -d 'air-gap
 complete -c quorumseal -n '__quorumseal_after "review *"' -l json -d 'write the answer as JSON'
 complete -c quorumseal -n '__quorumseal_after "approve *"' -F
 complete -c quorumseal -n '__quorumseal_after "approve *"' -l download -d 'get missing files where the requester says'
-complete -c quorumseal -n '__quorumseal_after "approve *"' -l again -d 'approve all that a revoked key made void'
+complete -c quorumseal -n '__quorumseal_after "approve *"' -l again -d 'approve resumed requests and void releases'
 complete -c quorumseal -n '__quorumseal_after "approve *"' -l request -x -d 'which one, if there are several'
 complete -c quorumseal -n '__quorumseal_after "approve *"' -l why -x -d 'what colleagues and auditors should know'
 complete -c quorumseal -n '__quorumseal_after "approve *"' -l check -x -d 'a check that you made'

@@ -75,8 +75,8 @@ function drawFindings(findings) {
 }
 
 function drawDecisions({decisions}) {
-  const how = ({kind, roles, byPasskey, isMachine}) => [kind == 'rejection' ? 'rejected' : roles.join(', '),
-    byPasskey && 'by phone', isMachine && 'a machine'].filter(Boolean).join(' · ')
+  const how = ({kind, roles, byPasskey, isMachine, isRenewed}) => [kind == 'rejection' ? 'rejected' : roles.join(', '),
+    byPasskey && 'by phone', isMachine && 'a machine', isRenewed && 'renewed'].filter(Boolean).join(' · ')
   const draw = each => {
     const face = element('span', 'face', each.name[0])
     face.setAttribute('aria-hidden', 'true')

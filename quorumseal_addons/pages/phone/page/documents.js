@@ -26,7 +26,8 @@ const REQUEST_NOTES = optional({
   evidence: listOf({name: /^.{1,512}$/su, attachment: DIGEST}, Infinity),
 })
 const DECISION_NOTES = optional({
-  findings: optional(DIGEST), reason: optional(DIGEST), organisation: optional(NAME), product: optional(NAME),
+  findings: optional(DIGEST), reason: optional(DIGEST), renews: optional(DIGEST),
+  organisation: optional(NAME), product: optional(NAME),
 })
 /** The page uses no setting's value. Agents check the values, and a passkey counts only beside an agent's approval. */
 const SETTINGS = [
@@ -80,9 +81,10 @@ async function openDecision(answer, envelope, digest, policy) {
   const key = kind && said.request == digest && await findSigningKey(policy, said.signer, envelope)
   if (!key) return null
   const signer = policy.signers.find(each => each.name == said.signer), isReadable = fits(said.notes, DECISION_NOTES)
-  const {findings, reason} = isReadable && said.notes || {}
+  const {findings, reason, renews} = isReadable && said.notes || {}
   return {
-    kind, isReadable, name: signer.name, isMachine: signer.machine, byPasskey: key.scheme == PASSKEY,
+    kind, isReadable, isRenewed: kind == 'approval' && Boolean(renews),
+    name: signer.name, isMachine: signer.machine, byPasskey: key.scheme == PASSKEY,
     roles: signer.roles.filter(role => said.roles.includes(role)),
     findings: findings ? await findAttachment(answer, findings) : new Uint8Array(), wrote: await findText(answer, reason),
   }

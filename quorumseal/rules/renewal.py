@@ -1,0 +1,212 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Rules for resuming requests and renewing approvals after a policy change.
+
+A request names its policy, and an approval names its request, so a new policy ends every open ceremony. The
+requester *resumes* an interrupted request by signing it again under the new policy. Each approver then
+*renews* their approval by signing it again for the resumed request, without a second review.
+
+A renewal must grant nothing that the original approval would not have granted if its ceremony had continued.
+These rules prevent an attacker from getting an old review applied to other files, to a later expiry, or to
+a release that was canceled, vetoed, or already committed. The coordinator, the agents, and the audit all
+apply them through ``admit``. The approver's agent also checks what only it can know: its own unlogged
+rejections, new warnings, and a CI job's token.
+"""
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from datetime import datetime
+
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Approval, Request
+from quorumseal.refusal import Refusal, require
+from quorumseal.rules.cases import Case, cases_of, load_case
+from quorumseal.rules.history import History
+from quorumseal.rules.notes import DecisionNotes, RequestNotes, decision_notes, require_readable
+from quorumseal.rules.state import LogState
+from quorumseal.rules.terms import Terms, require_terms, terms_of
+from quorumseal.rules.turns import whose_turn
+from quorumseal.value import Value, replace
+
+
+class Backlog(Value):
+    """What people must do after policy changes. Each mapping lists the affected cases by person."""
+
+    to_resume: Mapping[str, list[Case]]
+    to_rerun: Mapping[str, list[Case]]
+    """Requests of CI jobs that the coordinator has not resumed, by the person who started the job."""
+    to_renew: Mapping[str, list[Case]]
+    """Resumed requests that wait for the renewal of this person's approval."""
+
+
+def find_backlog(state: LogState, history: History, *, at: datetime) -> Backlog:
+    """Return the requests that can be resumed and the approvals that can be renewed."""
+    backlog = Backlog(to_resume=defaultdict(list), to_rerun=defaultdict(list), to_renew=defaultdict(list))
+    for case, can_resume in find_interrupted(state, history, at=at):
+        if can_resume and is_from_job(case):
+            backlog.to_rerun[case.request.on_behalf_of or case.request.signer].append(case)
+        elif can_resume:
+            backlog.to_resume[case.request.signer].append(case)
+    releases = {interruption.release for interruption in state.interrupted}
+    for case in state.open.values():
+        if case.release in releases:
+            invited = [name for names in whose_turn(case, state).values() for name in names]
+            for name in who_can_renew(
+                case, cases_of(history, case.request.product, case.request.version), invited, state
+            ):
+                backlog.to_renew[name].append(case)
+    return backlog
+
+
+def draft_resumed_request(case: Case, policy: str, *, at: datetime) -> Request:
+    """Return an interrupted request with a new policy and date, and with its deadline as last extended."""
+    notes = replace(require_readable(case.notes), deadline=case.deadline, supersedes=None)
+    return replace(case.request, policy=policy, signed_at=at, notes=notes.to_json())
+
+
+def find_interrupted(state: LogState, history: History, *, at: datetime) -> list[tuple[Case, bool]]:
+    """Return the interrupted requests that nobody has repeated and whose deadlines have not passed.
+
+    Each comes with whether its requester can resume it.
+    """
+    found = []
+    for interruption in state.interrupted:
+        if at < interruption.deadline:
+            case = load_case(history, interruption.request)
+            cases = cases_of(history, case.request.product, case.request.version)
+            if is_latest_attempt(case, cases):
+                found.append((case, is_resumable(case, cases, state, at=at)))
+    return found
+
+
+def is_latest_attempt(case: Case, cases: Sequence[Case]) -> bool:
+    """Return whether the requester has not asked for the same action on this version since."""
+    return _attempts(case, cases)[-1].request == case.request
+
+
+def is_resumable(case: Case, cases: Sequence[Case], state: LogState, *, at: datetime) -> bool:
+    """Return whether a request can be resumed now. ``cases`` are all cases of its version."""
+    signers = (signer for signer in state.policy.signers if signer.name == case.request.signer)
+    key = case.ceremony.request_key
+    return (
+        _may_be_repeated(case)
+        and at < case.deadline
+        and key.id not in state.blocked
+        and any(key in signer.keys for signer in signers)
+        and is_latest_attempt(case, cases)
+        and any(other.request == case.request for other in _since_last_ending(cases))
+    )
+
+
+def is_from_job(case: Case) -> bool:
+    """Return whether the coordinator signed a request for a CI job, and therefore resumes it by itself."""
+    terms = terms_of(case.ceremony.policy)
+    return isinstance(terms, Terms) and case.request.signer in terms.job_machines
+
+
+def find_predecessors(case: Case, cases: Sequence[Case]) -> list[Case]:
+    """Return the unbroken sequence of interrupted requests that a request resumes, the oldest first."""
+    attempts = _attempts(case, _since_last_ending(cases))
+    if not attempts or attempts.pop().request != case.request:
+        return []
+    sequence = [case]
+    while attempts and _resumes(sequence[0], attempts[-1]):
+        sequence.insert(0, attempts.pop())
+    return sequence[:-1]
+
+
+def first_requested_at(case: Case, cases: Sequence[Case]) -> datetime:
+    """Return when the log first took a request, which is when a CI job's token must have been valid."""
+    return [*find_predecessors(case, cases), case][0].chain[0].entry.at
+
+
+def find_original_approval(case: Case, cases: Sequence[Case], key: Key) -> Approval:
+    """Return the reviewed approval that a key may renew for an open request, with the roles that it held.
+
+    Raises:
+        Refusal: ``decision.renewal``, with a ``cause``, if the key has no such approval.
+    """
+    require(
+        not any(other.has_rejection for other in _attempts(case, _since_last_ending(cases))),
+        "decision.renewal",
+        cause="rejected",
+    )
+    predecessors, product = find_predecessors(case, cases), case.request.product
+    require(bool(predecessors), "decision.renewal", cause="request")
+    for earlier in reversed(predecessors):
+        for signed in reversed(earlier.ceremony.decisions):
+            approval, notes = signed.decision, decision_notes(signed.decision)
+            is_reviewed = isinstance(notes, DecisionNotes) and notes.renews is None
+            if isinstance(approval, Approval) and signed.key == key and not key.is_passkey and is_reviewed:
+                # The approver's agent compared the provenance with the source that the earlier policy named.
+                old, new = earlier.ceremony.policy, case.ceremony.policy
+                has_same_source = require_terms(old).source_of(product) == require_terms(new).source_of(
+                    product
+                )
+                require(has_same_source, "decision.renewal", cause="source")
+                return replace(approval, roles=approval.roles & old.roles_held(approval.signer, key))
+    raise Refusal("decision.renewal", cause="key")
+
+
+def check_renewal(approval: Approval, key: Key, case: Case, history: History) -> None:
+    """Refuse an approval that claims to be a renewal but is not one, or that says more than its original."""
+    notes = require_readable(decision_notes(approval))
+    if notes.renews is None:
+        return
+    original = find_original_approval(
+        case, cases_of(history, case.request.product, case.request.version), key
+    )
+    require(
+        notes == replace(require_readable(decision_notes(original)), renews=original.digest)
+        and approval.signer == original.signer
+        and approval.roles <= original.roles
+        and approval.checks <= original.checks,
+        "decision.renewal",
+    )
+
+
+def who_can_renew(
+    case: Case, cases: Sequence[Case], names: Sequence[str], state: LogState
+) -> tuple[str, ...]:
+    """Return those of the named people who have an approval that they can renew for an open request."""
+    able = set()
+    for earlier in find_predecessors(case, cases):
+        for signed in earlier.ceremony.decisions:
+            name, key = signed.decision.signer, signed.key
+            if name in names and state.policy.roles_held(name, key) and key.id not in state.blocked:
+                with suppress(Refusal):
+                    find_original_approval(case, cases, key)
+                    able.add(name)
+    return tuple(sorted(able & state.policy.persons))
+
+
+def _may_be_repeated(case: Case) -> bool:
+    """A break-glass release or a hold lasts from its request's date, so a repetition would prolong it."""
+    is_readable = isinstance(case.notes, RequestNotes)
+    return (
+        case.is_interrupted and is_readable and not (case.request.action.is_temporary or case.has_rejection)
+    )
+
+
+def _resumes(new: Case, old: Case) -> bool:
+    """A new log may have lost a veto or a commit of the old log, so nothing is renewed across logs."""
+    if not _may_be_repeated(old) or old.ceremony.policy.log.origin != new.ceremony.policy.log.origin:
+        return False
+    expected = draft_resumed_request(old, new.request.policy, at=new.request.signed_at)
+    has_same_key = old.ceremony.request_key == new.ceremony.request_key
+    return has_same_key and replace(expected, digest=new.request.digest) == new.request
+
+
+def _since_last_ending(cases: Sequence[Case]) -> Sequence[Case]:
+    """Any ending other than an interruption uses up all approvals of the version's earlier requests."""
+    ended = (index for index, case in enumerate(cases) if case.ending and not case.is_interrupted)
+    return cases[max(ended, default=-1) + 1 :]
+
+
+def _attempts(case: Case, cases: Sequence[Case]) -> list[Case]:
+    """Return the cases in which the same requester asks for the same action."""
+
+    def purpose(request: Request) -> object:
+        return request.signer, request.on_behalf_of, request.action
+
+    return [other for other in cases if purpose(other.request) == purpose(case.request)]

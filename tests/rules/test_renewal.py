@@ -1,0 +1,215 @@
+# SPDX-License-Identifier: Apache-2.0
+"""When a request can be resumed after a policy change, and when an approval can be renewed."""
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.refusal import Refusal
+from quorumseal.rules.cases import cases_of
+from quorumseal.rules.notes import Extension, RequestNotes
+from quorumseal.rules.renewal import find_backlog, find_interrupted, first_requested_at
+from quorumseal.rules.state import read_snapshot, write_snapshot
+from quorumseal.rules.terms import Source
+from quorumseal.value import replace
+from tests.kernel.answers import OK
+from tests.rules.attempts import approves
+from tests.stage.documents import DAY, rejection, signer, subject
+from tests.stage.issuer import Issuer
+from tests.stage.office import POLICY, ROLES, TERMS, Office, witnessed_log
+
+
+def interrupt(
+    office: Office, by: str = "rita", approver: str = "alice", **changes: Any
+) -> tuple[Request, str]:
+    """Return a request that was approved once and then interrupted, and the digest of that approval."""
+    request = office.approve(office.ask(by), approver)
+    office.change(**changes)
+    return request, office.case(request).ceremony.decisions[0].decision.digest
+
+
+def renewal_refusal(office: Office, request: Request, original: str, by: str = "alice") -> object:
+    with pytest.raises(Refusal, match=r"decision\.renewal") as raised:
+        office.approve(request, by, "engineering", notes={"renews": original})
+    return raised.value.facts.get("cause")
+
+
+def backlog_of(office: Office) -> list[list[str]]:
+    backlog = find_backlog(office.state, office.store, at=office.now)
+    return [[*backlog.to_resume], [*backlog.to_rerun], [*backlog.to_renew]]
+
+
+def test_an_approval_survives_several_policy_changes_and_an_extension() -> None:
+    office = Office()
+    first, original = interrupt(office)
+    assert backlog_of(office) == [["rita"], [], []]
+    assert read_snapshot(write_snapshot(office.state), office.store).interrupted == office.state.interrupted
+    second = office.approve(office.resume(first), "alice", "engineering", notes={"renews": original})
+    office.declare(Extension, "rita", request=second.digest, deadline=office.now + 4 * DAY)
+    office.change()
+    third = office.resume(second)
+    office.ask(version="2.0")
+    assert backlog_of(office) == [[], [], ["alice"]]
+    cases = cases_of(office.store, "widget", "1.0")
+    assert first_requested_at(cases[-1], cases) == cases[0].chain[0].entry.at
+    assert approves(office, third, "alice", "engineering", notes={"renews": original}) == OK
+    assert backlog_of(office) == [[], [], []]
+    assert office.case(office.approve(third, "carol")).is_committed
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda _: {"artifacts": (subject(content=b"other"),)},
+        lambda old: {"expires": old.expires + DAY},
+        lambda old: {"notes": RequestNotes(deadline=old.signed_at + 4 * DAY).to_json()},
+        lambda old: {"notes": old.notes | {"download": "https://other.example"}},
+        lambda old: {"notes": old.notes | {"reason": digest_of(b"other")}},
+        lambda _: {"by": "dan/spare"},
+        lambda _: {"by": "rita", "signer": "rita"},
+    ],
+    ids=["files", "expiry", "deadline", "download", "reason", "requester's key", "requester"],
+)
+def test_a_request_that_differs_gets_no_renewal(change: Callable[[Request], dict[str, Any]]) -> None:
+    office = Office()
+    request, original = interrupt(office, "dan")
+    assert renewal_refusal(office, office.resume(request, **change(request)), original) == "request"
+
+
+@pytest.mark.parametrize("ender", ["rita", "carol"], ids=["cancellation", "veto"])
+def test_any_other_ending_uses_up_the_approval(ender: str) -> None:
+    office = Office()
+    request, original = interrupt(office)
+    office.reject(office.resume(request), ender)
+    office.change()
+    assert renewal_refusal(office, office.resume(request), original) == "request"
+
+
+def test_a_veto_of_another_request_for_the_version_uses_up_the_approval() -> None:
+    office = Office()
+    request, original = interrupt(office)
+    resumed = office.resume(request)
+    office.reject(office.ask("bob"), "carol")
+    assert renewal_refusal(office, resumed, original) == "request"
+
+
+def test_a_coordinator_cannot_collect_renewals_for_two_copies_of_a_request() -> None:
+    office = Office()
+    request, original = interrupt(office)
+    first = office.resume(request)
+    second = office.force_request(expires=first.expires, notes=first.notes)
+    assert [renewal_refusal(office, copy, original) for copy in (first, second)] == ["request"] * 2
+
+
+@pytest.mark.parametrize("by", ["bob", "carol", "rita"], ids=["rejection", "veto", "cancellation"])
+def test_a_rejection_prevents_renewal_even_if_the_abort_was_withheld(by: str) -> None:
+    office = Office()
+    request = office.approve(office.ask(), "alice")
+    original = office.case(request).ceremony.decisions[0].decision.digest
+    office.force("statement", rejection(by, request, office.now, ROLES).to_json(), request)
+    office.change()
+    assert backlog_of(office) == [[], [], []]
+    assert renewal_refusal(office, office.resume(request), original) == "rejected"
+
+
+def test_a_rejection_of_the_resumed_request_prevents_renewal() -> None:
+    office = Office()
+    request, original = interrupt(office)
+    assert renewal_refusal(office, office.reject(office.resume(request), "bob"), original) == "rejected"
+    assert backlog_of(office) == [[], [], []]
+
+
+@pytest.mark.parametrize(
+    ("approver", "renewer"), [("bob/phone", "bob"), ("bob/phone", "bob/phone"), ("bob", "alice")]
+)
+def test_only_the_agent_key_that_approved_can_renew(approver: str, renewer: str) -> None:
+    office = Office()
+    request, original = interrupt(office, approver=approver)
+    assert renewal_refusal(office, office.resume(request), original, renewer) == "key"
+
+
+@pytest.mark.parametrize(
+    ("changes", "cause"),
+    [
+        ({"log": witnessed_log(origin="log.acme.example/2")}, "request"),
+        (
+            {
+                "notes": replace(
+                    TERMS, sources=(Source(product="widget", repository="acme.example/w"),)
+                ).to_json()
+            },
+            "source",
+        ),
+    ],
+)
+def test_nothing_is_renewed_in_a_new_log_or_for_another_source(changes: dict[str, Any], cause: str) -> None:
+    office = Office()
+    request, original = interrupt(office, **changes)
+    assert renewal_refusal(office, office.resume(request), original) == cause
+
+
+@pytest.mark.parametrize(
+    ("roles", "checks", "notes"),
+    [
+        (ROLES, "", {}),
+        ("engineering", "scan", {}),
+        ("engineering", "", {"findings": digest_of(b"other")}),
+        ("engineering", "", {"renews": digest_of(b"other")}),
+    ],
+    ids=["a role that the old policy did not give", "a check", "findings", "original"],
+)
+def test_a_renewal_says_no_more_than_its_original(roles: str, checks: str, notes: dict[str, str]) -> None:
+    office = Office()
+    request, original = interrupt(office, signers=(signer("alice", ROLES), *POLICY.signers[1:]))
+    resumed, notes = office.resume(request), {"renews": original} | notes
+    assert approves(office, resumed, "alice", roles, checks, notes=notes) == "decision.renewal"
+
+
+@pytest.mark.parametrize(
+    ("action", "is_resumable"), [("revoke", True), ("hold", False), ("break-glass", False)]
+)
+def test_a_temporary_action_is_never_resumed(action: str, is_resumable: bool) -> None:
+    office = Office()
+    office.release()
+    request = office.ask("rita", action, "2.0" if action == "break-glass" else "1.0")
+    office.change()
+    assert find_interrupted(office.state, office.store, at=office.now) == [
+        (office.case(request), is_resumable)
+    ]
+
+
+@pytest.mark.parametrize(
+    "event",
+    [
+        lambda office: office.block("rita", "alice bob"),
+        lambda office: office.change(
+            signers=(*POLICY.signers[:4], signer("rita/2", "managers"), POLICY.signers[5])
+        ),
+        lambda office: office.reject(office.ask("bob"), "bob"),
+        lambda office: office.wait(3 * DAY),
+    ],
+    ids=["blocked key", "replaced key", "later cancellation", "deadline"],
+)
+def test_a_request_stops_being_resumable(event: Callable[[Office], object]) -> None:
+    office = Office()
+    interrupt(office)
+    event(office)
+    assert backlog_of(office) == [[], [], []]
+
+
+def test_the_state_forgets_interrupted_requests_after_their_deadlines() -> None:
+    office = Office()
+    interrupt(office)
+    office.wait(3 * DAY)
+    office.change()
+    assert office.state.interrupted == ()
+
+
+def test_a_jobs_request_is_listed_under_the_person_who_started_the_job() -> None:
+    office = Office(notes=Issuer().terms(machine="ci").to_json())
+    office.ask("ci", on_behalf_of="rita")
+    office.change()
+    assert backlog_of(office) == [[], ["rita"], []]

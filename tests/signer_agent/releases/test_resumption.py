@@ -1,0 +1,166 @@
+# SPDX-License-Identifier: Apache-2.0
+"""After a policy change, one command resumes a person's requests and one renews a person's approvals."""
+
+from typing import Any
+
+import pytest
+
+from quorumseal.rules.notes import decision_notes, require_readable
+from quorumseal.value import replace
+from tests.stage.documents import ARTIFACT, GOOD, need, rule, signer
+from tests.stage.office import ASKERS, POLICY, QUORUM, TERMS
+from tests.stage.people import People
+
+pytestmark = pytest.mark.slow
+
+WITHOUT_DAN: dict[str, Any] = {
+    "signers": tuple(person for person in POLICY.signers if person.name != "dan"),
+    "notes": replace(TERMS, agents=tuple(agent for agent in TERMS.agents if agent.name != "dan")).to_json(),
+}
+
+
+@pytest.fixture
+def approved(people: People) -> People:
+    """rita has requested widget 1.0 with a reason, and alice has approved it."""
+    people.run("rita", f"start widget@1.0 {ARTIFACT} --why Faster. --yes")
+    people.run("alice", "approve widget@1.0 --why Reviewed. --yes")
+    return people
+
+
+def left_out(people: People, who: str, command: str = "approve") -> list[str]:
+    return [*people.refused(who, f"{command} --again --yes --json").json["left_out"].values()]
+
+
+def test_41_requests_continue_with_one_command_per_person_after_somebody_is_removed(people: People) -> None:
+    office, versions = people.office, [f"1.{number}" for number in range(1, 42)]
+    for version in versions:
+        people.build(version.encode())
+        people.run("rita", f"start widget@{version} {ARTIFACT} --yes")
+        people.run("alice", f"approve widget@{version} --yes")
+    (people.folder / ARTIFACT).unlink()
+    office.change(**WITHOUT_DAN)
+
+    people.run("rita", "start --again", "yes")
+    assert [case.request.version for case in office.state.open.values()] == versions
+    listed = people.run("alice", "list")
+    assert "you can renew 41 of your approvals" in listed.text
+    assert listed.out.endswith("quorumseal approve --again\n")
+    people.run("alice", "approve --again", "yes")
+    for case in [*office.state.open.values()]:
+        assert office.case(office.approve(case.request, "carol")).is_committed
+    people.refused("rita", "start --again", ends=0)
+    people.refused("alice", "approve --again", ends=0)
+
+
+def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(approved: People) -> None:
+    approved.office.change()
+    for command, exit_code in (("list", 0), ("wait widget@1.0", 3), ("show widget@1.0", 0)):
+        answer = approved.run("rita", command, ends=exit_code)
+        assert "was interrupted by a policy change" in answer.text
+        assert answer.out.endswith("quorumseal start --again\n")
+    assert "Ask rita to resume it" in approved.run("alice", "show widget@1.0").text
+    assert "Ask alice to renew their approvals" in approved.run("rita", "start --again --yes").text
+    assert approved.run("alice", "show widget@1.0").out.endswith("quorumseal approve --again\n")
+    approved.refused("bob", "approve --again --yes", ends=0)
+    approved.run("alice", "approve --again --yes")
+
+    original, renewal = (case.ceremony.decisions[0].decision for case in approved.cases())
+    expected = replace(require_readable(decision_notes(original)), renews=original.digest)
+    assert decision_notes(renewal) == expected
+    shown = approved.run("carol", "show widget@1.0").text
+    assert "alice (renewed)" in shown
+    assert "alice renewed their approval without a new review" in shown
+
+
+@pytest.mark.policy(
+    rules=tuple(rule(action, QUORUM, ASKERS, requester_counts=True) for action in ("release", "revoke"))
+)
+@pytest.mark.parametrize(("option", "signers"), [("", ["bob"]), ("--only-ask", [])])
+def test_a_requester_who_counts_resumes_and_renews_a_revocation_with_one_yes(
+    people: People, option: str, signers: list[str]
+) -> None:
+    people.office.release()
+    people.run("bob", "revoke widget@1.0 --why Broken. --yes")
+    people.office.change()
+    people.run("bob", f"start --again {option}", "yes")
+    assert (people.cases()[-1].ending, people.signers()) == (None, signers)
+
+
+def test_a_request_with_other_files_is_left_out_for_a_review(approved: People) -> None:
+    approved.office.change()
+    approved.build(b"other")
+    approved.run("rita", f"start widget@1.0 {ARTIFACT} --why Faster. --yes")
+    answer = approved.refused("alice", "approve --again --yes")
+    assert "not an unchanged continuation" in answer.text
+    assert "quorumseal approve widget@1.0 --request" in answer.out.splitlines()[-1]
+
+
+@pytest.mark.parametrize(("who", "command"), [("alice", "approve"), ("rita", "start")])
+def test_a_rejection_that_the_coordinator_dropped_is_not_undone(
+    approved: People, who: str, command: str
+) -> None:
+    approved.link.take = lambda _: None
+    approved.run(who, "reject widget@1.0 --why Broken. --yes", ends=3)
+    approved.link.take = approved.link.take_now
+    approved.office.change()
+    assert "reject it again" in approved.run(who, "list").text
+    if who == "alice":
+        approved.run("rita", "start --again --yes")
+    assert left_out(approved, who, command) == ["decision.final"]
+
+
+def test_a_new_warning_in_the_log_needs_a_new_review(approved: People) -> None:
+    approved.office.change()
+    approved.run("rita", "start --again --yes")
+    approved.office.release("2.0")
+    assert (
+        "new warnings since your approval: lower-version"
+        in approved.refused("alice", "approve --again --yes").text
+    )
+
+
+def test_a_colleagues_warning_needs_a_new_review_only_from_those_who_have_not_seen_it(people: People) -> None:
+    people.office.change(rules=(rule("release", (need("engineering", 2), need("security", 2)), ASKERS),))
+    people.office.ask()
+    people.run("alice", "approve widget@1.0 --yes")
+    (people.folder / ARTIFACT).unlink()
+    people.run("bob", "approve widget@1.0 --despite files-missing --why Trusted. --yes")
+    people.build(GOOD)
+    people.run("carol", "approve widget@1.0 --despite colleague-warned --why Seen. --yes")
+    people.office.change()
+    people.run("rita", "start --again --yes")
+    for name in ("bob", "carol"):
+        people.run(name, "approve --again --yes")
+    assert left_out(people, "alice") == ["review.warnings"]
+
+
+def test_a_check_that_the_new_policy_adds_is_not_claimed(approved: People) -> None:
+    quorum = (replace(need("engineering"), checks=frozenset({"scan"})), need("security"))
+    approved.office.change(rules=(rule("release", quorum, ASKERS),))
+    approved.run("rita", "start --again --yes")
+    assert left_out(approved, "alice") == ["decision.checks"]
+
+
+def test_an_approval_is_not_renewed_in_a_role_that_the_signer_has_gained(approved: People) -> None:
+    approved.office.change(signers=(signer("alice", "security"), *POLICY.signers[1:]))
+    approved.run("rita", "start --again --yes")
+    assert left_out(approved, "alice") == ["decision.no_role"]
+
+
+def test_a_request_by_another_key_of_the_signer_or_a_break_glass_is_not_resumed(people: People) -> None:
+    people.office.ask("dan/spare")
+    people.office.ask("dan", "break-glass", "2.0")
+    people.office.change()
+    answer = people.refused("dan", "start --again --yes")
+    assert "Another key of yours signed the original request" in answer.text
+    assert "widget 2.0 cannot be resumed" in answer.text
+
+
+def test_air_gapped_signers_resume_and_renew_once(approved: People) -> None:
+    approved.office.change()
+    for who, command in (("rita", "start"), ("alice", "approve")):
+        approved.run("bob", "fetch --log log.parcel")
+        for _ in range(2):
+            approved.run(who, f"{command} --again --yes --from log.parcel --out {who}.parcel")
+        approved.run("bob", f"submit {who}.parcel")
+    assert (len(approved.cases()), approved.signers()) == (2, ["alice"])
