@@ -4,6 +4,7 @@
 import json
 import shutil
 import subprocess
+import sys
 from base64 import b64encode
 from collections.abc import Callable
 from pathlib import Path
@@ -101,6 +102,15 @@ def test_an_image_in_a_registry_is_refused_for_the_same_reasons(compare: Compare
         assert reason in _critical(
             compare(_push(ImageDraft(), registry, "1.0"), _push(draft, registry, "1.1"))
         )
+
+
+@pytest.mark.slow
+def test_the_reason_for_a_refusal_needs_no_module_that_the_sandbox_cannot_load(tmp_path: Path) -> None:
+    draft, (change, reason) = ImageDraft(), ATTACKS["a layer that containerd skips"]
+    change(draft)
+    (tmp_path / "image.tar").write_bytes(draft.save())
+    command = [sys.executable, "-m", "quorumseal", "compare", "--json", str(tmp_path / "image.tar")]
+    assert reason in subprocess.run(command, capture_output=True, text=True, check=False).stdout
 
 
 def test_a_docker_manifest_that_is_padded_beyond_the_limit_is_not_overlooked(compare: Compare) -> None:

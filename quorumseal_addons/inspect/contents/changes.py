@@ -333,7 +333,7 @@ def _find_new_settings(both: _Comparison) -> Iterator[Finding]:
         names.insert(0, f"User: {user}")
     if names:
         yield warning("other-settings", "It starts with other settings", names)
-    if changed := containers.list_changed_settings(both.old, both.new):
+    if not both.new.incomplete and (changed := containers.list_changed_settings(both.old, both.new)):
         yield fact("settings", "These settings of the image are new or have changed", changed)
 
 
