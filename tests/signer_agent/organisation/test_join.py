@@ -110,6 +110,20 @@ def test_a_home_that_has_joined_moves_to_a_new_log_and_keeps_its_root(team: Team
     assert team.run("alice", "policy show --trust").out == trust
 
 
+def test_a_newcomer_who_has_not_yet_read_that_they_are_listed_can_follow_a_new_log(team: Team) -> None:
+    invitation = team.found().run(OPERATOR, "coordinator invite dave --json").json["invitation"]
+    key = team.run("dave", f"join {invitation} --new-key --no-passphrase --yes --json").json["key"]
+    proposed = team.run("alice", f"policy edit --add dave=engineering --key {key} --yes --json")
+    team.run("bob", f"policy sign {proposed.json['proposal']} --yes")
+    team.run("bob", f"fetch --log {team.machine('next')}/log")
+    team.stop()
+    place = f"--address {team.address} --listen {team.address}"
+    lines = team.run("next", f"coordinator restore log --new-log {place} --json").json["invitations"]
+    team.serve("next")
+
+    assert team.run("dave", f"join {lines['dave']} --yes --json").json["listed"]
+
+
 def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(team: Team) -> None:
     team.found().run("alice", f"fetch --log {team.machine('next')}/short")
     team.run("bob", "key block carol --yes")  # no outcome, so the proposal itself does not betray its loss
