@@ -84,7 +84,7 @@ def test_nothing_is_signed_that_is_not_ones_own_whole_and_confirmed(alice: Found
         (
             with_policy(honest, notes={**(honest.policy.notes or {}), "hidden": True}),
             ["--yes"],
-            "document.hidden",
+            "proposal.unreadable",
         ),
         (replace(honest, policy_payload=b"{}"), ["--yes"], "format.unknown"),
         (honest, ["--yes", "--code", code_of(honest.policy.digest)[:20]], "join.code"),
