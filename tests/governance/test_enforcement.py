@@ -5,6 +5,7 @@ from datetime import timedelta
 
 import pytest
 
+from quorumseal.governance.changes import Wishes, draft_change
 from quorumseal.governance.checks import MAX_POLICY_LIFE, check_change, check_founding
 from quorumseal.governance.drafts import Past, draft, keyring_of
 from quorumseal.governance.founding import read_founders, rehearse_founding
@@ -14,7 +15,7 @@ from quorumseal.kernel.signers import MAX_SIGNERS
 from quorumseal.value import replace
 from tests.governance.acme import FILE, GovernedOffice, first_proposal, refusal_of, with_policy
 from tests.kernel.answers import MALFORMED, answer
-from tests.stage.documents import DAY, START
+from tests.stage.documents import DAY, START, names
 from tests.stage.keys import key
 
 ALICES_KEYS = (key("alice"), key("alice/witness"))
@@ -26,6 +27,19 @@ def test_a_signer_refuses_a_change_that_has_expired_or_lasts_over_two_years(life
     proposal = with_policy(office.wish(), expires=office.now + lifetime)
     refusal = refusal_of(lambda: check_change(proposal, office.memory, at=office.now))
     assert "not within the next two years" in refusal
+
+
+def test_no_change_is_drafted_while_the_current_settings_are_unreadable() -> None:
+    """The draft would silently drop the settings that this version does not know."""
+    office = GovernedOffice()
+    office.change_by_newer_version()
+    plan = read_plan(FILE)
+    assert answer(draft_change, plan, Wishes(), (), office.memory, at=office.now) == "policy.unreadable"
+
+
+def test_a_key_that_is_not_blocked_cannot_be_unblocked() -> None:
+    office = GovernedOffice()
+    assert "Cannot unblock dan" in refusal_of(lambda: office.wish(unblock=names("dan")))
 
 
 def test_a_founder_refuses_a_founding_without_a_root() -> None:
