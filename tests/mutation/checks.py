@@ -27,7 +27,6 @@ OTHER_CHECKS: Final = frozenset(
         "confirm",
         "encode",
         "key_for",
-        "read_entry",
     }
 )
 """Functions with other names that some statement calls because they may raise."""

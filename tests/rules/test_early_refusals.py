@@ -16,7 +16,7 @@ from quorumseal.rules.witnessing import open_sighting
 from quorumseal.value import replace
 from tests.kernel.answers import FOREIGN, MALFORMED, answer
 from tests.rules.attempts import attempt, declares
-from tests.stage.documents import START, rejection, revoked_keys, sign, signer
+from tests.stage.documents import DAY, MINUTE, START, rejection, revoked_keys, sign, signer
 from tests.stage.keys import key, secret
 from tests.stage.office import ROLES, ROOT, Office, witnessed_log
 
@@ -64,7 +64,8 @@ def test_a_policy_is_not_logged_if_its_entry_would_be_too_large_for_readers(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     office = Office()
-    proposal = office.propose()
+    # Parsed entries are cached, so no other test may have adopted the same policy.
+    proposal = office.propose(expires=START + 123 * DAY + MINUTE)
     monkeypatch.setattr("quorumseal.kernel.entries.MAX_DOCUMENT_BYTES", len(write_payload(proposal.policy)))
     assert attempt(office, office.adopt, proposal) == MALFORMED
 
