@@ -97,7 +97,8 @@ class GovernedOffice(Office):
 
     @property
     def memory(self) -> Memory:
-        return recall(self.state, self.store)
+        """What a signer with a new laptop knows, who has only the witnesses' evidence of earlier times."""
+        return recall(self.state, self.store, lambda _: 0)
 
     def wish(self, *enrolments: Enrolment, **wishes: Any) -> Proposal:
         plan = plan_of(self.state.root, self.state.policy)

@@ -216,7 +216,7 @@ def test_a_name_revokes_all_keys_that_it_ever_had_though_only_some_are_blocked()
     office.grant(enrolment("carol/2", agent="carol/witness", voucher="carol"))
     office.grant(replace(SPARE, voucher=key("carol/2")))
     office.block("carol", "alice bob", keys=key_ids("carol/spare"))
-    assert revoked(office.wish()) == key_ids("carol/spare")
+    assert revoked(office.wish()) == key_ids("carol carol/spare"), "with the earlier, retired key"
     assert revoked(office.wish(revoke=names("carol"))) == key_ids("carol carol/2 carol/spare carol/witness")
 
 

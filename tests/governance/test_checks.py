@@ -157,4 +157,6 @@ def test_who_knows_of_an_earlier_theft_refuses_a_later_one() -> None:
     office.wait(DAY)
     proposal = office.wish(revoke=names("carol"), since=office.now)
     check_since(proposal, office.memory, office.now)
-    assert "count after 4 Jan 2027, 09:00" in refusal_of(lambda: check_since(proposal, office.memory, START))
+    assert "existed before 4 Jan 2027, 09:00" in refusal_of(
+        lambda: check_since(proposal, office.memory, START)
+    )

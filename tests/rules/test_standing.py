@@ -6,13 +6,12 @@ import pytest
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status import open_status
-from quorumseal.rules.outcomes import head_before
 from quorumseal.rules.standing import Condition, open_whole_release, standing_of
 from quorumseal.value import replace
 from tests.kernel.answers import OK, answer
 from tests.rules.attempts import asks, verdict
-from tests.stage.documents import DAY, MINUTE, approval, revoked_keys, signer, subject
-from tests.stage.office import POLICY, ROLES, TERMS, Office, witnessed_log
+from tests.stage.documents import DAY, revoked_keys, signer, subject
+from tests.stage.office import POLICY, TERMS, Office, witnessed_log
 from tests.stage.table import for_each_row
 
 CODES = {
@@ -104,12 +103,12 @@ def test_a_revoked_key_voids_what_needed_it_after_the_theft(stolen: str, new_log
     perhaps_lose_the_log(1)
     just_before = office.release("2", by="alice dan")
     perhaps_lose_the_log(2)
-    theft = office.now + MINUTE
+    good_until = office.state.ledger.head
     after = office.release("3", by="alice dan")
     without = office.approve(office.ask("bob", version="4"), "dan carol alice")
     office.look("bob")
     perhaps_lose_the_log(3)
-    revoke_key(office, stolen, head_before(theft, office.state.inherited, office.store, office.state.size))
+    revoke_key(office, stolen, good_until)
     found = [condition(office, each) for each in (before, just_before, after, without)]
     assert found == [Condition.GOOD, Condition.GOOD, Condition.REVOKED_KEY, Condition.GOOD]
     assert (asks(office, "bob", version="3"), asks(office, "bob", version="2")) == (
@@ -141,17 +140,6 @@ def test_a_commit_awaits_a_witness_until_its_request_expires() -> None:
         for at in (office.now, case.request.expires)
     ]
     assert found == [Condition.AWAITS_WITNESS, Condition.UNWITNESSED]
-
-
-def test_no_release_gets_before_a_theft_by_the_dates_of_its_entries() -> None:
-    office = Office()
-    office.release("1")
-    head, theft = office.state.ledger.head, office.now + DAY
-    thiefs = office.approve(office.ask(version="2"), "dan")
-    office.force("statement", approval("alice", thiefs, theft + MINUTE, ROLES).to_json(), thiefs)
-    office.force("commit", None, thiefs)
-    office.release("3")  # held back since before the theft: its head would cover the thief's
-    assert head_before(theft, office.state.inherited, office.store, office.state.size) == head
 
 
 def test_a_whole_release_is_stopped_by_its_bytes_although_none_are_at_hand() -> None:

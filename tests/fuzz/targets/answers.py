@@ -128,7 +128,10 @@ def _fetch(agent: Agent) -> None:
 
 
 def _review_pending(agent: Agent) -> None:
-    pending, memory = agent.link.get_pending(), recall(agent.state, agent.history)
+    pending, memory = (
+        agent.link.get_pending(),
+        recall(agent.state, agent.history, agent.replica.count_stored_before),
+    )
     check_shown(*pending.invited)
     for enrolled in open_enrolments(pending, memory.state):
         check_honest(write_payload(enrolled) == _ENROLS, enrolled)

@@ -44,6 +44,8 @@ def test_a_policy_is_edited_checked_and_active_at_once(team: Team) -> None:
 
 def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: Team) -> None:
     team.found().release("1.0")
+    for member in "alice", "bob":  # Their replicas are the evidence that 1.0 predates the theft.
+        team.run(member, "list")
     theft = datetime.now(UTC).isoformat()
     team.release("1.1")
     first = team.run("alice", "key block carol --why stolen --yes --json").json

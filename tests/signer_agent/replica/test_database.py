@@ -27,7 +27,7 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
     "no database": (lambda file: file.write_bytes(b"junk" * 1000), "home.damaged"),
     "cut short": (lambda file: file.write_bytes(file.read_bytes()[:10_000]), "home.damaged"),
     "another program's": (running("PRAGMA application_id = 7"), "home.damaged"),
-    "newer": (running("PRAGMA user_version = 2"), "home.format"),
+    "newer": (running(f"PRAGMA user_version = {len(database._MIGRATIONS) + 1}"), "home.format"),
     "a broken snapshot": (running("UPDATE snapshot SET data = x'00'"), "home.damaged"),
     "a broken entry": (running("UPDATE entries SET data = x'00'"), "home.damaged"),
     "lost entries": (running("DELETE FROM entries"), "home.damaged"),
@@ -81,7 +81,7 @@ def test_a_process_that_never_gives_up_the_lock_is_named(
 def test_a_migration_follows_a_backup_is_whole_or_nothing_and_shuts_out_the_older_program(
     laptops: Laptops, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """No release has changed the replica's tables yet, so the next version is made up."""
+    """The next version of the replica's tables is made up."""
     office, asked, released = laptops.office, laptops.office.ask(), database._MIGRATIONS
     service, laptops.link.is_down = laptops.synced("dan"), True
     assert code_of(lambda: service.send(rejection("dan", asked, office.now, ROLES), ()))
@@ -92,7 +92,7 @@ def test_a_migration_follows_a_backup_is_whole_or_nothing_and_shuts_out_the_olde
         newer.setattr(database, "_MIGRATIONS", (*released, ["ALTER TABLE journal RENAME TO unsent"]))
         assert laptops.open("dan").replica.file.run("SELECT * FROM unsent") == unsent != []
     assert code_of(service.replica.file.writing().__enter__) == "home.format"
-    backup = service.home.folder / "replica-version-1.backup"
+    backup = service.home.folder / f"replica-version-{len(released)}.backup"
     assert backup.stat().st_mode & 0o077 == 0
     with closing(sqlite3.connect(backup)) as copy:
         assert copy.execute("SELECT * FROM journal").fetchall() == unsent

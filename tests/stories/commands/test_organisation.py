@@ -84,6 +84,7 @@ def test_an_expired_policy_releases_nothing_until_it_is_renewed_across_an_air_ga
 
 def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(team: Team) -> None:
     team.found().release("1.0")
+    team.run("alice", "list")  # Her replica is the evidence that 1.0 predates the theft.
     theft = datetime.now(UTC).isoformat()
     for version in ("1.1", "1.2"):
         team.release(version)

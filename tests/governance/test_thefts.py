@@ -1,0 +1,234 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Which keys a revocation covers, and which releases it retains."""
+
+from datetime import UTC, datetime
+from typing import Any
+
+import pytest
+
+from quorumseal.governance.changes import Wishes, draft_change
+from quorumseal.governance.checks import check_change, check_since
+from quorumseal.governance.founding import draft_log_change
+from quorumseal.governance.memory import recall
+from quorumseal.governance.plan import plan_of
+from quorumseal.governance.review import ProposalReview, review_change
+from quorumseal.governance.words import fingerprint
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.rules.terms import unblocks_of
+from quorumseal.rules.witnessing import open_sighting
+from tests.governance.acme import FILE, GovernedOffice, enrolment, refusal_of
+from tests.stage.documents import DAY, HOUR, names, rejection
+from tests.stage.keys import key, key_ids
+from tests.stage.office import ROLES
+
+ROTATION = enrolment("carol/2", agent="carol/witness", voucher="carol")
+SPARE = enrolment("carol/spare", agent="carol/witness", voucher="carol", is_spare=True)
+
+
+def fingerprints(labels: str) -> frozenset[str]:
+    return frozenset(fingerprint(key(label)) for label in labels.split())
+
+
+def good_until(office: GovernedOffice, **wishes: Any) -> dict[str, str]:
+    return {revoked.id: revoked.good_until for revoked in office.wish(**wishes).policy.revoked_keys}
+
+
+def review(office: GovernedOffice, since: datetime, **wishes: Any) -> ProposalReview:
+    return review_change(office.wish(since=since, **wishes), office.memory, since=since, at=office.now)
+
+
+def test_a_theft_also_revokes_the_key_that_was_rotated_before_the_block() -> None:
+    office = GovernedOffice()
+    office.release("1.0")
+    head, theft = office.state.ledger.head, office.now + HOUR
+    office.wait(DAY)
+    office.release("1.1")
+    office.grant(ROTATION)
+    office.block("carol", "alice bob")
+    assert good_until(office, since=theft) == dict.fromkeys(key_ids("carol carol/2 carol/witness"), head)
+    assert review(office, theft).void == ("widget@1.1",)
+
+
+def test_correcting_an_old_theft_spares_the_retired_keys_of_the_replacement_laptop() -> None:
+    office = GovernedOffice()
+    office.grant(enrolment("carol/2"), revoke=names("carol"))
+    office.grant(enrolment("carol/3", agent="carol/2/witness", voucher="carol/2"))
+    assert good_until(office, revoke=fingerprints("carol")).keys() == key_ids("carol carol/witness")
+
+
+def test_a_second_theft_leaves_the_first_revocation_alone() -> None:
+    office = GovernedOffice()
+    office.release("1.0")
+    office.wait(DAY)
+    office.grant(enrolment("carol/2"), revoke=names("carol"), since=office.now)
+    office.block("carol", "alice bob")
+    revoked = good_until(office, since=office.now - 2 * DAY)
+    assert (revoked[key("carol").id], revoked[key("carol/2").id]) == (office.state.ledger.head, FIRST_HEAD)
+
+
+def test_a_stolen_passkey_revokes_only_itself() -> None:
+    office = GovernedOffice()
+    office.grant(ROTATION)
+    office.grant(enrolment("carol/phone", agent_key=None), add={"carol": names("")})
+    assert good_until(office, revoke=fingerprints("carol/phone")).keys() == key_ids("carol/phone")
+
+
+@pytest.mark.parametrize("is_added_after_last_good_release", [False, True])
+def test_the_review_warns_of_a_kept_key_that_the_thief_may_have_added(
+    is_added_after_last_good_release: bool,
+) -> None:
+    office = GovernedOffice()
+    office.release("1.0")
+    office.grant(SPARE)
+    if not is_added_after_last_good_release:
+        office.release("1.1")
+    office.wait(DAY)
+    warnings = review(office, office.now, revoke=fingerprints("carol")).warnings
+    expected = (
+        "carol keeps a key that the thief may have added. Unless carol recognizes it, revoke it too:"
+        f" {fingerprint(key('carol/spare'))}"
+    )
+    assert (expected in warnings) == is_added_after_last_good_release
+
+
+def test_a_rejection_dated_in_the_future_invalidates_no_release() -> None:
+    office = GovernedOffice()
+    asked = office.ask()
+    office.submit(rejection("bob", asked, datetime(2999, 1, 1, tzinfo=UTC), ROLES))
+    office.approve(asked)
+    office.release("1.1")
+    office.wait(DAY)
+    assert {*good_until(office, revoke=names("carol"), since=office.now).values()} == {
+        office.state.ledger.head
+    }
+
+
+@pytest.mark.parametrize("backdating_witness", ["", "carol"])
+def test_a_backdated_commit_does_not_survive_the_revocation(backdating_witness: str) -> None:
+    office = GovernedOffice()
+    office.release("1.0")
+    head, theft = office.state.ledger.head, office.now + HOUR
+    office.release("1.1", witness=backdating_witness)  # All its dates are before the theft.
+    office.now += DAY
+    office.look("bob")
+    assert {*good_until(office, revoke=names("carol"), since=theft).values()} == {head}
+    said = review(office, theft, revoke=names("carol"))
+    assert said.void == said.unproven == ("widget@1.1",)
+    assert said.warnings[1].startswith("The log dates widget@1.1 before the theft, but the proposer has no")
+
+
+@pytest.mark.parametrize(
+    ("witnesses", "is_kept"), [("alice bob", True), ("alice carol", False), ("alice", False)]
+)
+def test_it_takes_a_threshold_of_witnesses_without_the_victim(witnesses: str, is_kept: bool) -> None:
+    office = GovernedOffice(FILE.replace("[root]", "[witnesses]\nthreshold = 2\n[root]"))
+    office.release(witness=witnesses)
+    office.wait(DAY)
+    head = office.memory.head_before(office.now, key_ids("carol carol/witness"))
+    assert head == (office.state.ledger.head if is_kept else FIRST_HEAD)
+
+
+def test_a_witness_that_was_revoked_earlier_is_no_evidence() -> None:
+    office = GovernedOffice()
+    office.release(witness="dan")
+    office.wait(DAY)
+    assert office.memory.head_before(office.now, key_ids("carol")) == office.state.ledger.head
+    office.grant(revoke=names("dan"))
+    assert office.memory.head_before(office.now, key_ids("carol")) == FIRST_HEAD
+
+
+def test_a_cosignature_within_the_second_of_the_theft_is_no_evidence() -> None:
+    office = GovernedOffice()
+    office.release()
+    assert office.memory.head_before(office.now.replace(microsecond=999_999), set()) == FIRST_HEAD
+
+
+def test_cosignatures_of_an_earlier_and_of_a_new_log_are_evidence() -> None:
+    office = GovernedOffice()
+    office.release("1.0")
+    first, between = office.state.ledger.head, office.now + HOUR
+    office.wait(DAY)
+    new_log = draft_log_change(office.state, office.store, origin="acme/2", log_key=key("log"), at=office.now)
+    office.adopt(office.signed(new_log))
+    office.release("1.1")
+    heads = [office.memory.head_before(theft, set()) for theft in (between, office.now + HOUR)]
+    assert heads == [first, office.state.ledger.head]
+
+
+def test_a_signer_without_the_proposers_evidence_cannot_confirm_the_time() -> None:
+    office = GovernedOffice()
+    office.release(witness="carol")
+    size = office.state.size
+    office.wait(DAY)
+    online = recall(office.state, office.store, lambda _: size)
+    proposal = draft_change(
+        plan_of(office.state.root, office.state.policy),
+        Wishes(revoke=names("carol"), since=office.now),
+        [],
+        online,
+        at=office.now,
+    )
+    assert {revoked.good_until for revoked in proposal.policy.revoked_keys} == {office.state.ledger.head}
+    check_since(proposal, online, office.now)
+    assert "cannot confirm" in refusal_of(lambda: check_since(proposal, office.memory, office.now))
+
+
+def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    office, opened = GovernedOffice(), list[object]()
+    for version in "123":
+        office.release(version)
+    theft = office.now + HOUR
+    office.wait(DAY)
+    office.release("4")
+
+    def count_and_open(*arguments: Any) -> Any:
+        opened.append(arguments)
+        return open_sighting(*arguments)
+
+    monkeypatch.setattr("quorumseal.governance.commit_times.open_sighting", count_and_open)
+    memory = office.memory
+    assert memory.head_before(theft, set()) == memory.head_before(theft, key_ids("dan")) == memory.heads[3]
+    assert len(opened) == 2
+
+
+def test_unblocking_revokes_nothing_and_no_later_draft_inherits_it() -> None:
+    office = GovernedOffice()
+    office.block("carol", "dan rita")
+    proposal = office.wish(unblock=names("carol"))
+    check_change(proposal, office.memory, at=office.now)
+    said = review_change(office.signed(proposal, "carol"), office.memory, at=office.now)
+    assert {(difference.text, difference.weakens) for difference in said.differences} == {
+        (f"unblocked: {text}", True) for text in fingerprints("carol carol/witness")
+    }
+    assert said.warnings == (
+        "The key that signed this for carol is blocked. Call carol to confirm that they signed it",
+    )
+    office.adopt(office.signed(proposal))
+    assert (office.state.blocked, office.state.policy.revoked_keys) == (frozenset(), ())
+    new_log = draft_log_change(office.state, office.store, origin="acme/2", log_key=key("log"), at=office.now)
+    assert not any(unblocks_of(later.policy) for later in (office.wish(), new_log))
+    assert "unblocks" not in (office.wish().policy.notes or {})
+
+
+def test_only_blocked_keys_are_unblocked_and_a_revocation_takes_precedence() -> None:
+    office = GovernedOffice()
+    office.grant(SPARE)
+    assert "no such key is blocked" in refusal_of(lambda: office.wish(unblock=names("carol")))
+    office.block("carol", "dan rita")
+    policy = office.wish(unblock=names("carol"), revoke=fingerprints("carol")).policy
+    assert unblocks_of(policy) == key_ids("carol/spare")
+    assert {revoked.id for revoked in policy.revoked_keys} == key_ids("carol carol/witness")
+
+
+def test_the_review_warns_of_a_commit_that_can_get_no_bundle_after_the_change() -> None:
+    office = GovernedOffice()
+    office.release(witness="")
+    new_key = draft_log_change(
+        office.state, office.store, origin="acme/1", log_key=key("log/2"), at=office.now
+    )
+    assert review_change(office.wish(), office.memory, at=office.now).warnings == ()
+    assert review_change(new_key, office.memory, at=office.now).warnings == (
+        "These still need a witness, and can get no bundle after this change: widget@1.0",
+    )
