@@ -19,6 +19,7 @@ from quorumseal.terminal.layout import look_of
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.words import count_text
 from quorumseal.value import plain
+from quorumseal_addons.inspect.confinement import list_sandbox_findings
 from quorumseal_addons.inspect.contents.reader import compare_inventories, read_inventory
 from quorumseal_addons.inspect.contents.source_files import read_source_files
 from quorumseal_addons.inspect.findings_screen import draw_unsigned_findings
@@ -54,6 +55,7 @@ def run(arguments: Namespace) -> int:
     if wants_diff:
         return _show_change(names, arguments, until)
     findings = _compare_images(names, until) if images else _compare_files(names, arguments.repository, until)
+    findings = sorted([*findings, *list_sandbox_findings()], key=lambda finding: finding.mark.rank)
     warnings = [each for each in findings if each.is_warning]
     if arguments.json:
         print_json({"needs_explanation": bool(warnings), "findings": plain(findings)})

@@ -11,6 +11,7 @@ from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.fields import Fields
 from quorumseal.record.findings import Finding, arrange_findings
 from quorumseal.seams.inspectors import MAX_INSPECTION_SECONDS, Inspection, Sample
+from quorumseal_addons.inspect.confinement import list_sandbox_findings
 from quorumseal_addons.inspect.contents.release import compare_release
 from quorumseal_addons.inspect.evidence.judgement import Judgement, judge_evidence
 from quorumseal_addons.inspect.findings import alarm, merge_findings
@@ -21,6 +22,7 @@ def examine(sample: Sample, *, seconds: float = 0.75 * MAX_INSPECTION_SECONDS) -
     began = time.monotonic()
     judged, findings = Judgement(), list[Finding]()
     try:
+        findings += list_sandbox_findings()
         judged = judge_evidence(sample, until=began + seconds / 2)
         findings += judged.findings
         findings.extend(compare_release(sample, judged.packages_with_scripts, until=began + seconds))

@@ -290,7 +290,7 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
         "two manifests disagree",
     ),
     "blobs under each other's names": (_swap_blobs, "digest in its name"),
-    "a layer that is a hard link": (_link_layer, "not laid out like"),
+    "a layer that is a hard link": (_link_layer, "hard link to something other"),
     "an extra file in a layout": (lambda draft: draft.files.update(README=b"Hello"), "not laid out like"),
     "an extra file in a Docker archive": (
         _add_file_to_docker_archive,
@@ -328,7 +328,7 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
         _with_layers(tar(entry("usr/bin/app", "new"), entry("usr/.wh..wh..opq"))),
         "its own files",
     ),
-    "a whiteout of a name that only looks the same": (_with_layers(*_UNUSUAL_NAME), "escape sequence"),
+    "a whiteout of a name that only looks the same": (_with_layers(*_UNUSUAL_NAME), "not valid UTF-8"),
     "a hard link that keeps a deleted file": (
         _with_layers(EVIL, tar(entry("kept", kind=LNKTYPE, link="usr/bin/evil")), UNDO),
         "file of another layer",

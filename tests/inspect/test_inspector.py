@@ -146,7 +146,7 @@ def test_the_real_process_reads_each_format_and_no_text_or_flood_silences_it(tmp
         "w.tar.xz": lzma.compress(plain),
         "w.tar.bz2": bz2.compress(plain),
         "w.tar.zst": zstd(plain),
-        "w.zip": zipped({"w/a.py": ""}).replace(b"w/a.py", b"w/\xfc.py"),
+        "w.zip": zipped({"w/ü.py": ""}),
         "w.deb": deb(("control.tar.gz", tgz(entry("./control", "Package: w"))), ("data.tar", plain)),
         "w.tar": image(plain, User="app"),
         "s.tar.gz": tgz(entry("s/pyproject.toml", "[build-system]\nrequires = ['evil']")),

@@ -28,7 +28,7 @@ ELF = b"\x7fELF" + bytes(90)
 
 
 def read(
-    data: bytes, name: str = "widget", seconds: float = 30, *, with_git_digests: bool = False
+    data: bytes, name: str = "widget.archive", seconds: float = 30, *, with_git_digests: bool = False
 ) -> Inventory:
     """Read without a process of its own, which takes longer than most rows."""
     with TemporaryFile() as file:
@@ -99,6 +99,7 @@ TWO_PACKAGES = zipped(
 )
 IN_WHEEL = "v/a w.dist-info/WHEEL w2/a w2/b w2/c w2/package.json"
 METADATA, JAVA = "w.dist-info/METADATA", "META-INF/MANIFEST.MF"
+PTH = "w.data/purelib/w.pth"
 ARCHIVE, ZIP, IMAGE = Format.ARCHIVE, Format.ZIP, Format.IMAGE
 EXTENSION = {"extension.vsixmanifest": "", "extension/package.json": MANIFEST, "extension/a.js": ""}
 WHEEL_FILES = {"w/a.py": "", "w-1.0.dist-info/METADATA": "x", "w-1.0.data/purelib/w.pth": "import w"}
@@ -121,13 +122,13 @@ INDEX = b"\x50\x2a\x4d\x18\5\0\0\0index"
         ("w.tar", NPM, ARCHIVE, "lib/index.js package.json", "package.json"),
         ("w.tar.bz2", bz2.compress(NPM), ARCHIVE, "lib/index.js package.json", "package.json"),
         ("w.tar.xz", lzma.compress(NPM), ARCHIVE, "lib/index.js package.json", "package.json"),
-        ("w", tar(entry("w-1/PKG-INFO", "x"), entry("w-1/w.py")), ARCHIVE, "PKG-INFO w.py", "PKG-INFO"),
-        ("w-1.0-py3-none-any.whl", zipped(WHEEL_FILES), ZIP, f"{METADATA} w.pth w/a.py", f"{METADATA} w.pth"),
+        ("w.crate", tar(entry("w-1/PKG-INFO", "x"), entry("w-1/w.py")), ARCHIVE, "PKG-INFO w.py", "PKG-INFO"),
+        ("w-1.0-py3-none-any.whl", zipped(WHEEL_FILES), ZIP, f"{PTH} {METADATA} w/a.py", f"{PTH} {METADATA}"),
         ("w.jar", zipped({JAVA: "x", "W.class": ""}), ZIP, f"{JAVA} W.class", JAVA),
         ("w.deb", DEB, Format.DEBIAN, "DEBIAN/control usr/bin/w", "DEBIAN/control"),
         ("zstd.deb", ZSTD_DEB, Format.DEBIAN, "DEBIAN/control usr/bin/w", "DEBIAN/control"),
-        ("w.apk", _signed(WHEEL, b"signed"), ZIP, "a.py b.py", ""),
-        ("aligned.apk", _signed(WHEEL, b"signed", bytes(3000)), ZIP, "a.py b.py", ""),
+        ("w.apk", _signed(WHEEL, b"signed"), ZIP, "w/a.py w/b.py", ""),
+        ("aligned.apk", _signed(WHEEL, b"signed", bytes(3000)), ZIP, "w/a.py w/b.py", ""),
         (
             "layers in zstd",
             image(
@@ -146,7 +147,7 @@ INDEX = b"\x50\x2a\x4d\x18\5\0\0\0index"
         ("two packages, one with a file of npm.whl", TWO_PACKAGES, ZIP, IN_WHEEL, "w2/package.json"),
         ("w.vsix", zipped(EXTENSION), ZIP, " ".join(sorted(EXTENSION)), "extension/package.json"),
         ("w.whl", _with_link("w.pth", "import w"), ZIP, "w.pth", "w.pth"),
-        ("w.bin", PROGRAM_WITH_ZIP, ZIP, "program in front of the zip w/a.py w/b.py", ""),
+        ("w.bin", ELF + WHEEL, ZIP, "program in front of the zip w/a.py w/b.py", ""),
         ("install-1.4.2.sh", b"#!/bin/sh\n", Format.FILE, "install.sh", ""),
         ("install.sh.gz", gzip.compress(b"#!/bin/sh\n"), Format.FILE, "install.sh", ""),
     ],
@@ -171,7 +172,7 @@ def test_files_tell_what_people_cannot_read_and_who_runs_them() -> None:
             entry("d/c", ELF, mode=0o4755),
             entry("d/e", pax={"SCHILY.xattr.security.capability": "cap_setuid"}),
             entry("d/f", kind=tarfile.SYMTYPE, link="a.js"),
-            entry("d/g", kind=tarfile.LNKTYPE, link="d/c"),
+            entry("d/g", kind=tarfile.LNKTYPE, link="d/c", mode=0o4755),
         ),
         with_git_digests=True,
     )
@@ -195,8 +196,9 @@ def test_a_zero_byte_hides_nothing_that_follows_it() -> None:
 
 def test_a_program_is_known_wherever_the_packing_cuts_it() -> None:
     """Whoever packs chooses where one gzip stream ends and the next begins."""
-    data, cut = tar(entry("d/a", MANIFEST), entry("d/b", ELF)), 3 * 512 + 2
-    assert read(gzip.compress(data[:cut]) + gzip.compress(data[cut:])).files["b"].is_program
+    data, cut = tar(entry("a", MANIFEST), entry("b", ELF)), 3 * 512 + 2
+    layer = gzip.compress(data[:cut]) + gzip.compress(data[cut:])
+    assert read(image(layer, saved_by_docker=True, diff_ids=[digest_of(data)])).files["b"].is_program
 
 
 def test_an_inventory_has_whole_characters_alone() -> None:
@@ -263,6 +265,8 @@ CUT = tgz(*(entry(f"d/{number}", os.urandom(900)) for number in range(9)))
         ("rpm", b"\xed\xab\xee\xdb" + bytes(99), "RPM"),
         ("a zip with a gap", WHEEL[:-22].replace(b"PK\1\2", b"PK\3\4PK\1\2", 1) + WHEEL[-22:], "disagree"),
         ("a zip with two names for one file", WHEEL.replace(b"w/a.py", b"w/c.py", 1), "disagree"),
+        ("a zip behind a program, on another disk", PROGRAM_WITH_ZIP, "disagree"),
+        ("two first folders", tgz(entry("p/package.json"), entry("q/package.json")), "one top-level folder"),
         ("a zip that is longer than it says", WHEEL + b"x", "follows its end"),
         ("a zip that lies about its list", b"PK\5\6" + b"\xff" * 16 + b"\0\0", "disagree"),
         ("a .deb with two archives of data", deb(("control.tar.gz", DATA[1]), DATA, DATA), "parts that no"),
@@ -293,12 +297,6 @@ def test_what_is_not_read_to_its_end_says_why(trick: str, data: bytes, says: str
             ("d/a → ../../etc",),
         ),
         ("two files of one name", tgz(entry("d/a", "1"), entry("d/a", "2")), "duplicates", ("a",)),
-        (
-            "two first folders",
-            tgz(entry("p/package.json"), entry("q/package.json")),
-            "duplicates",
-            ("package.json",),
-        ),
         (
             "other case",
             tgz(entry("p/package.json"), entry("p/Package.JSON")),

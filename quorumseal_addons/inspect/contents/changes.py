@@ -95,6 +95,33 @@ def _find_hidden(both: _Comparison) -> Iterator[Finding]:
             yield alarm(code, text, names)
 
 
+def _find_moved_top_folder(both: _Comparison) -> Iterator[Finding]:
+    """Report the move that the names of the files leave out.  A new version number is normal."""
+    old, new = both.old.top_folder, both.new.top_folder
+    if both.old.files and not both.new.incomplete and drop_numbers(old) != drop_numbers(new):
+        move = f"{old or '(none)'} → {new or '(none)'}"
+        yield warning("top-folder", "The top-level folder has changed, so every file has moved", [move])
+
+
+def _find_npm_settings(both: _Comparison) -> Iterator[Finding]:
+    """Report the settings in package.json that npm acts on, other than scripts, commands and dependencies."""
+    settings = sorted(npm.list_publish_settings(both.new) - npm.list_publish_settings(both.old))
+    if unusual := [setting for setting in settings if not npm.is_routine_publish_setting(setting)]:
+        text = "Its package.json reconfigures npm publish, which can send the token or the package elsewhere"
+        yield alarm("publish-config", text, unusual)
+    if routine := [setting for setting in settings if setting not in unusual]:
+        yield fact("publish-settings", "Its package.json has new settings for npm publish", routine)
+    old_name, new_name = npm.find_package_name(both.old), npm.find_package_name(both.new)
+    if old_name and new_name and old_name != new_name:
+        yield alarm(
+            "package-name", "npm would publish it as a different package", [f"{old_name} → {new_name}"]
+        )
+    old, new = npm.list_install_settings(both.old), npm.list_install_settings(both.new)
+    if changed := sorted(new - old) or [f"no longer {setting}" for setting in sorted(old - new)]:
+        describe = warning if both.has_baseline else fact
+        yield describe("npm-settings", "Its package.json changes how npm installs it", changed)
+
+
 def _find_hidden_text(both: _Comparison) -> Iterator[Finding]:
     hidden = _names_where(both, lambda name, file: file.has_hidden_text and is_code(name))
     if hidden:
@@ -375,9 +402,12 @@ def _total(inventory: Inventory) -> int:
 
 
 def _count(both: _Comparison) -> Iterator[Finding]:
-    gone = len(both.old.files) - len(both.before)
+    # These counts use exact names, because a file that is renamed from a1.js to a2.js has moved.
+    old, new = both.old.files, both.new.files
+    kept = old.keys() & new.keys()
+    changed = sum(not old[name].is_installed_like(new[name]) for name in kept)
     count = count_text(len(both.new.files), "file")
-    files = f"{count}: {len(both.changed)} changed, {len(both.added)} new, {gone} gone"
+    files = f"{count}: {changed} changed, {len(new) - len(kept)} new, {len(old) - len(kept)} gone"
     sizes = f"{size_text(_total(both.new))} (was {size_text(_total(both.old))})"
     yield fact("files", f"{files}; {sizes}")
     closed = [
@@ -400,6 +430,8 @@ _RULES: Final[tuple[Callable[[_Comparison], Iterator[Finding]], ...]] = (
     _find_rights,
     _find_programs,
     _find_new_places,
+    _find_npm_settings,
+    _find_moved_top_folder,
     _find_growth,
     _find_new_settings,
     _find_new_abilities,

@@ -1,10 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 """The inventory of an artifact: names, sizes and digests, and the few texts that decide what runs."""
 
-from collections.abc import Mapping
+from bisect import bisect_right
+from collections.abc import Mapping, Sequence
 from enum import StrEnum, unique
+from typing import Final
 
 from quorumseal.value import Value, field
+
+USUAL_FILE_MODE: Final = "0644"
+USUAL_FOLDER_MODE: Final = "0755"
 
 
 @unique
@@ -40,16 +45,29 @@ class ContainedFile(Value):
     """Whether a text has characters that no screen shows, or that turn the order of others around."""
     link: str = ""
     """Where a link leads."""
+    mode: str = ""
+    """The permissions in octal, followed by anything else that an installer sets, such as an owner other than
+    root.  It is empty if the archive stores none."""
+
+    def has_contents_of(self, other: "ContainedFile") -> bool:
+        return (self.digest, self.link) == (other.digest, other.link)
+
+    def is_installed_like(self, other: "ContainedFile") -> bool:
+        return self.has_contents_of(other) and (self.mode, self.is_set_uid) == (other.mode, other.is_set_uid)
 
 
 class Inventory(Value):
     """What is inside an artifact, under the names that an installer uses.
 
-    The folder around everything is left out, and so is the version in the name of a wheel's ``.dist-info``.
+    Names leave out the ``top_folder``, and the version in a wheel's ``.dist-info`` and ``.data`` folders.
     """
 
     format: Format
     files: Mapping[str, ContainedFile] = field(default_factory=dict)
+    folders: Mapping[str, str] = field(default_factory=dict)
+    """The modes of the folders that the files do not imply: empty folders, and those with an unusual mode."""
+    top_folder: str = ""
+    """The folder that contains everything else, if there is one."""
     texts: Mapping[str, str] = field(default_factory=dict)
     """The files that decide what runs by itself and what else is fetched: see ``deciding_files``."""
     addresses: frozenset[str] = frozenset()
@@ -68,3 +86,11 @@ class Inventory(Value):
     """Files that decide what runs, and could not be read."""
     incomplete: str = ""
     """Why the artifact was not read to its end; empty if it was."""
+
+
+def has_contents(folder: str, sorted_names: Sequence[str]) -> bool:
+    """Return whether any of the names is inside a folder."""
+    if folder in ("", ".", ".."):
+        return bool(sorted_names)
+    index = bisect_right(sorted_names, f"{folder}/")
+    return index < len(sorted_names) and sorted_names[index].startswith(f"{folder}/")

@@ -14,7 +14,7 @@ from quorumseal_addons.inspect.contents.inventory import ContainedFile, Format, 
 
 MAX_WRITTEN_BYTES: Final = 32 << 20
 """Unpacked.  It has room for all that ``unpacking.Budget`` allows."""
-_MARK: Final = b"quorumseal inventory 2\n"
+_MARK: Final = b"quorumseal inventory 3\n"
 _COUNT: Final = struct.Struct(">I")
 _FILE: Final = struct.Struct(">QIB32s20s")
 _IS_PROGRAM, _IS_SET_UID, _HAS_HIDDEN_TEXT, _HAS_GIT_DIGEST = 1, 2, 4, 8
@@ -28,8 +28,8 @@ def write_inventory(inventory: Inventory) -> bytes:
 
 
 def _write_parts(inventory: Inventory) -> Iterator[bytes]:
-    yield from map(_write_text, (inventory.format, inventory.incomplete))
-    for texts in (inventory.texts, inventory.settings):
+    yield from map(_write_text, (inventory.format, inventory.incomplete, inventory.top_folder))
+    for texts in (inventory.texts, inventory.settings, inventory.folders):
         yield _COUNT.pack(len(texts))
         for name in sorted(texts):
             yield _write_text(name) + _write_text(texts[name])
@@ -57,7 +57,8 @@ def _write_file(file: ContainedFile) -> bytes:
     flags = file.is_program * _IS_PROGRAM | file.is_set_uid * _IS_SET_UID
     flags |= file.has_hidden_text * _HAS_HIDDEN_TEXT | bool(file.git_digest) * _HAS_GIT_DIGEST
     digests = bytes.fromhex(file.digest), bytes.fromhex(file.git_digest)
-    return _FILE.pack(file.size, min(file.longest_line, _MAX_LINE), flags, *digests) + _write_text(file.link)
+    numbers = _FILE.pack(file.size, min(file.longest_line, _MAX_LINE), flags, *digests)
+    return numbers + _write_text(file.link) + _write_text(file.mode)
 
 
 def read_inventory_bytes(data: bytes) -> Inventory:
@@ -91,13 +92,15 @@ class _Reader:
         return self._at == len(self._data)
 
     def read_inventory(self) -> Inventory:
-        format_, incomplete = Format(self._read_text()), self._read_text()
-        texts, settings = self._read_texts(), self._read_texts()
+        format_, incomplete, top_folder = Format(self._read_text()), self._read_text(), self._read_text()
+        texts, settings, folders = self._read_texts(), self._read_texts(), self._read_texts()
         lists = [tuple(self._read_names()) for _ in range(6)]
         outside, duplicates, misleading, unread, addresses, abilities = lists
         return Inventory(
             format=format_,
             files={name: self._read_file() for name in self._read_names()},
+            folders=folders,
+            top_folder=top_folder,
             texts=texts,
             addresses=frozenset(addresses),
             abilities=frozenset(abilities),
@@ -145,4 +148,5 @@ class _Reader:
             longest_line=longest_line,
             has_hidden_text=bool(flags & _HAS_HIDDEN_TEXT),
             link=self._read_text(),
+            mode=self._read_text(),
         )

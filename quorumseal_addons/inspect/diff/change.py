@@ -10,6 +10,7 @@ from quorumseal.record.marks import Mark
 from quorumseal.terminal.foreign_text import visible
 from quorumseal.terminal.words import count_text
 from quorumseal.value import Value
+from quorumseal_addons.inspect.contents.inventory import USUAL_FILE_MODE
 
 MAX_LINE_CHARS: Final = 1_000
 """A longer line is minified, or made to hide something."""
@@ -40,10 +41,15 @@ class Line(Value, kw_only=False):
 
 
 class ChangedFile(Value):
-    """A file that one release has and the other has not, or has with other bytes."""
+    """A file that was added or removed, or whose contents or mode changed.  A folder's name ends in ``/``."""
 
     name: str
     change: Fate
+    mode: str = ""
+    old_mode: str | None = None
+    """The mode in the previous release, if it was different."""
+    has_new_contents: bool = True
+    """False for a folder, a removed file, and a file of which only the mode changed."""
     hunks: tuple[tuple[Line, ...], ...] = ()
     unread: str | None = None
     """Why it, or a part of it, was not looked into."""
@@ -68,17 +74,21 @@ class ChangedFile(Value):
 
     @property
     def summary(self) -> str:
-        """``new, +9``, or ``+3 -2``."""
+        """``new, +9``, ``+3 -2``, or ``mode changed``."""
         counts = " ".join(f"{sign}{count:,}" for sign in "+-" if (count := self.count(sign)))
-        return ", ".join(
-            filter(None, ["" if counts and self.change is Fate.CHANGED else self.change, counts])
-        )
+        is_implied = self.change is Fate.CHANGED and (counts or not self.has_new_contents)
+        mode = "" if self.old_mode is None else "mode changed"
+        return ", ".join(filter(None, ["" if is_implied else self.change, mode, counts]))
 
     @property
     def remarks(self) -> Iterator[tuple[Mark, str]]:
         """What stands between its name and its lines."""
         in_lines = {each for line in self.lines for each in line.warnings}
         yield from ((each.mark, each.says) for each in self.warnings if each not in in_lines)
+        if self.old_mode is not None:
+            yield Mark.FACT, visible(f"Mode changed from {self.old_mode or 'none'} to {self.mode or 'none'}")
+        elif self.change is Fate.NEW and self.mode not in ("", USUAL_FILE_MODE):
+            yield Mark.FACT, visible(f"Mode {self.mode}")
         if self.unread:
             yield Mark.UNKNOWN, f"Not looked into: {self.unread}"
         if self.lacks_source:

@@ -8,7 +8,13 @@ from typing import Final
 from quorumseal.record.findings import Finding
 from quorumseal.terminal.words import size_text
 from quorumseal.value import Value, replace
-from quorumseal_addons.inspect.contents.inventory import ContainedFile, Inventory
+from quorumseal_addons.inspect.confinement import list_sandbox_findings
+from quorumseal_addons.inspect.contents.inventory import (
+    USUAL_FOLDER_MODE,
+    ContainedFile,
+    Inventory,
+    has_contents,
+)
 from quorumseal_addons.inspect.contents.reader import compare_inventories, read_contents, read_inventory
 from quorumseal_addons.inspect.contents.source_files import SourceFiles
 from quorumseal_addons.inspect.diff.change import MAX_LINE_CHARS, Change, ChangedFile, Fate
@@ -70,17 +76,17 @@ class ChangeReader:
         findings = compare_inventories(before, new.inventory, until=self._until, source=self._source)
         self.findings += [place_finding(each, place) if place else each for each in findings]
         earlier = before.files if before else {}
-        files = [*self._list_files(earlier, new.inventory.files)]
+        files = [*self._list_files(earlier, new.inventory.files), *_list_folders(before, new.inventory)]
         places = Places(findings, [each.name for each in files])
         files = [replace(each, warnings=tuple(dict.fromkeys(places.naming(each.name)))) for each in files]
         files.sort(key=_order)
         self._left_out += len(files[MAX_FILES - len(self._files) :])
         files = files[: MAX_FILES - len(self._files)]
 
-        names = [each.name for each in files if each.change is not Fate.REMOVED]
+        names = [each.name for each in files if each.has_new_contents]
         old_texts, new_texts = old.read(names, self._until) if old else {}, new.read(names, self._until)
         for file in files:
-            if file.change is not Fate.REMOVED:
+            if file.has_new_contents:
                 was, now = earlier.get(file.name), new.inventory.files[file.name]
                 file = self._fill(file, old_texts.get(file.name), new_texts.get(file.name), was, now, places)
             if file.unread and _is_readable_code(file.name, old_texts.get(file.name)):
@@ -89,7 +95,7 @@ class ChangeReader:
             self._files.append(replace(file, name=_shorten(name)))
 
     def finish(self, title: str) -> Change:
-        findings = [*self.findings]
+        findings = [*self.findings, *list_sandbox_findings()]
         if self._left_out:
             findings.append(
                 warning("too-many-files", f"{self._left_out:,} more files differ, and are not shown")
@@ -103,12 +109,18 @@ class ChangeReader:
         self, old: Mapping[str, ContainedFile], new: Mapping[str, ContainedFile]
     ) -> Iterator[ChangedFile]:
         for name, file in new.items():
-            if name not in old or _installed(old[name]) != _installed(file):
-                lacks_source = self._source is not None and file.git_digest not in self._known
+            was = old.get(name)
+            if was is None or not was.is_installed_like(file):
                 yield ChangedFile(
-                    name=name, change=Fate.CHANGED if name in old else Fate.NEW, lacks_source=lacks_source
+                    name=name,
+                    change=Fate.CHANGED if was else Fate.NEW,
+                    mode=file.mode,
+                    old_mode=was.mode if was and was.mode != file.mode else None,
+                    has_new_contents=was is None or not was.has_contents_of(file),
+                    lacks_source=self._source is not None and file.git_digest not in self._known,
                 )
-        yield from (ChangedFile(name=name, change=Fate.REMOVED) for name in old if name not in new)
+        for name in old.keys() - new.keys():
+            yield ChangedFile(name=name, change=Fate.REMOVED, has_new_contents=False)
 
     def _fill(
         self,
@@ -160,8 +172,28 @@ def _shorten(name: str) -> str:
     return name if len(name) <= 2 * _NAME_END_CHARS else f"{name[:_NAME_END_CHARS]}…{name[-_NAME_END_CHARS:]}"
 
 
-def _installed(file: ContainedFile) -> tuple[str, str, bool]:
-    return file.digest, file.link, file.is_set_uid
+def _list_folders(old: Inventory | None, new: Inventory) -> Iterator[ChangedFile]:
+    """Yield the changes to folders that do not follow from the changes to files."""
+    old = old or Inventory(format=new.format)
+    names = old.folders.keys() | new.folders.keys()
+    before, after = _find_folder_modes(old, names), _find_folder_modes(new, names)
+    for name in names:
+        was, now = before.get(name), after.get(name)
+        if was != now:
+            yield ChangedFile(
+                name=f"{name}/",
+                change=Fate.NEW if was is None else Fate.REMOVED if now is None else Fate.CHANGED,
+                mode=now or "",
+                old_mode=None if now is None else was,
+                has_new_contents=False,
+            )
+
+
+def _find_folder_modes(inventory: Inventory, names: Iterable[str]) -> dict[str, str]:
+    """Return the mode of each of these folders that the inventory lists or implies."""
+    entries = sorted([*inventory.files, *inventory.folders])
+    implied = {name: USUAL_FOLDER_MODE for name in names if has_contents(name, entries)}
+    return implied | {name: mode or USUAL_FOLDER_MODE for name, mode in inventory.folders.items()}
 
 
 def _is_binary(name: str, content: bytes) -> bool:
@@ -177,7 +209,8 @@ def _is_readable_code(name: str, content: bytes | None) -> bool:
 def _order(file: ChangedFile) -> tuple[bool, int, tuple[bool, ...], str]:
     """What the repository lacks, then the worst; what decides what runs, code, the rest, and what is gone."""
     kinds = (
-        file.change is Fate.REMOVED,
+        not file.has_new_contents,
+        file.change is not Fate.REMOVED,
         not decides_what_runs(file.name, in_system=False),
         is_test(file.name) or not is_code(file.name),
     )

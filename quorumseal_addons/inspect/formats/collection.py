@@ -6,12 +6,14 @@ import re
 from collections.abc import Iterable
 from typing import Final
 
-from quorumseal_addons.inspect.contents.inventory import ContainedFile, Format
+from quorumseal.value import replace
+from quorumseal_addons.inspect.contents.inventory import ContainedFile, Format, has_contents
 from quorumseal_addons.inspect.formats.deciding_files import decides_what_runs
 from quorumseal_addons.inspect.formats.source_code import MAX_ADDRESSES, CodeFacts, is_code, is_test
-from quorumseal_addons.inspect.formats.unpacking import Budget, UnreadableError
+from quorumseal_addons.inspect.formats.unpacking import AmbiguousArchiveError, Budget, UnreadableError
 
 _HEAD_BYTES: Final = 80
+_HARD_LINK: Final = ", hard link"
 _ROOT: Final = re.compile(r"/|\\|[A-Za-z]:(?!:)")
 _PROGRAMS: Final = re.compile(
     rb"\x7fELF|\0asm|[\xce\xcf]\xfa\xed\xfe|\xfe\xed\xfa[\xce\xcf]|\xca\xfe\xba\xbe\0\0\0[\x01-\x20]"
@@ -40,6 +42,8 @@ class Collection:
     def __init__(self, format_: Format, budget: Budget, sought: Sought, *, with_git_digests: bool) -> None:
         self.format = format_
         self.files = dict[str, ContainedFile]()
+        self.folders = dict[str, str]()
+        self.has_dot_prefix = False
         self.texts = dict[str, str]()
         self.addresses = set[str]()
         self.abilities = set[str]()
@@ -58,17 +62,46 @@ class Collection:
 
     def read_name(self, raw: bytes | str) -> str:
         """Return a name as a path below the folder of the artifact; empty for that folder, or one outside."""
-        text = raw if isinstance(raw, str) else raw.decode("utf-8", "backslashreplace")
+        text = raw if isinstance(raw, str) else decode_name(raw)
         self.budget.spend_name(text)
         parts = [part for part in text.split("/") if part not in ("", ".")]
         if ".." in parts or (not self.in_system and _is_outside(text)):
             self.outside.add(text)
             return ""
-        if "\\" in text and not self.in_system:  # for pip, and on Windows, it ends a folder's name
-            raise UnreadableError("it has a name that installers read differently")
-        return "/".join(parts)
+        name = "/".join(parts)
+        # For pip, and on Windows, a backslash ends a folder's name.
+        if ("\\" in text and not self.in_system) or not self._is_canonical(text, name):
+            raise AmbiguousArchiveError("it has a name that installers read differently")
+        return name
 
-    def add_file(self, name: str, size: int, chunks: Iterable[bytes], *, runs_as_owner: bool = False) -> None:
+    def _is_canonical(self, text: str, name: str) -> bool:
+        """Return whether a name is spelled in the one way that all installers take for ``name``.
+
+        For example, Java does not find a class that is stored as ``a/./B.class`` or ``./a/B.class``.
+        """
+        if self.format is Format.IMAGE:
+            return True  # Container runtimes clean a path in the same way as ``read_name``.
+        if self.format is Format.ZIP:
+            return bool(name) and "\0" not in name and text in (name, f"{name}/")
+        return text.removesuffix("/") in (name, f"./{name}", f"/{name}") if name else text in (".", "./", "/")
+
+    def add_folder(self, name: str, mode: str) -> None:
+        self.budget.spend_file()
+        if self.folders.setdefault(name, mode) != mode:
+            raise AmbiguousArchiveError("it has two modes for one folder")
+
+    def check_tree(self) -> None:
+        """Refuse a file or link that is also a folder.
+
+        npm replaces such a file with the folder, and pip writes through such a link, over any other file.
+        """
+        names = sorted([*self.files, *self.folders])
+        if any(name in self.folders or has_contents(name, names) for name in self.files):
+            raise AmbiguousArchiveError("it has a file or link that is also a folder")
+
+    def add_file(
+        self, name: str, size: int, chunks: Iterable[bytes], *, runs_as_owner: bool = False, mode: str = ""
+    ) -> None:
         """Read a file, and keep its text if it decides what runs."""
         self.budget.spend_file()
         if self.sought.sizes and size not in self.sought.sizes:
@@ -103,6 +136,7 @@ class Collection:
                 is_set_uid=runs_as_owner,
                 longest_line=facts.longest_line,
                 has_hidden_text=facts.has_hidden_text,
+                mode=mode,
             ),
         )
         if len(self.addresses) < MAX_ADDRESSES and not is_test(name):
@@ -114,11 +148,12 @@ class Collection:
         elif decides:
             self.unread.add(name)
 
-    def add_link(self, name: str, target: str) -> None:
+    def add_link(self, name: str, target: str, *, mode: str = "") -> None:
         """Add a symbolic link, a device or a pipe."""
         self.budget.spend_file()
         self.check_link(name, target)
-        self.add(name, ContainedFile(size=0, digest=hashlib.sha256(target.encode()).hexdigest(), link=target))
+        digest = hashlib.sha256(target.encode()).hexdigest()
+        self.add(name, ContainedFile(size=0, digest=digest, link=target, mode=mode))
         if name.startswith("DEBIAN/") if self.in_system else decides_what_runs(name, in_system=False):
             self.unread.add(name)  # an installer follows it, to a file whose text was not kept
 
@@ -127,13 +162,17 @@ class Collection:
         if not self.in_system and _leaves_folder(name, target):
             self.outside.add(f"{name} → {target}")
 
-    def add_same_file(self, name: str, target: str) -> None:
+    def add_same_file(self, name: str, target: str, *, mode: str) -> None:
         """Add a hard link: a second name of an earlier file."""
         self.budget.spend_file()
-        if target not in self.files:
-            self.add_link(name, f"/{target}")  # to a file of a layer below, or to one of the computer
-            return
-        self.add(name, self.files[target])
+        file = self.files.get(target)
+        if file is None or file.link:
+            raise AmbiguousArchiveError("it has a hard link to something other than one of its files")
+        # dpkg and container runtimes apply the link's mode to the shared file, and tar ignores it.
+        if mode != file.mode.removesuffix(_HARD_LINK):
+            raise AmbiguousArchiveError("it has a hard link with a different mode than its file")
+        # npm skips hard links, so replacing a file with one removes the file.
+        self.add(name, replace(file, mode=mode + _HARD_LINK))
         if target in self.texts:
             self.texts[name] = self.texts[target]
         elif decides_what_runs(name, in_system=self.in_system):
@@ -150,6 +189,14 @@ class Collection:
         self.files.pop(name, None)
         self.texts.pop(name, None)
         self.unread.discard(name)
+
+
+def decode_name(raw: bytes) -> str:
+    """Return a name or a link's target.  Escaping invalid bytes would give two names the same spelling."""
+    try:
+        return raw.decode()
+    except UnicodeDecodeError:
+        raise AmbiguousArchiveError("it has a name that is not valid UTF-8") from None
 
 
 def _is_outside(name: str) -> bool:

@@ -19,8 +19,6 @@ from quorumseal_addons.inspect.formats.unpacking import Stream, UnreadableError
 _WHITEOUT: Final = ".wh."
 _OPAQUE: Final = ".wh..wh..opq"
 _UNUSUAL_WHITEOUT: Final = re.compile(r"(?:^|/)\.wh\.(?:[^/]*/|\.{0,2}$|\.wh\.(?!\.opq$))")
-_ESCAPED_BYTE: Final = re.compile(rb"\\x[89a-f][0-9a-f]")
-"""Bytes that are not UTF-8 are shown like this, so a name that contains it could pass for another name."""
 _KO_LINK, _KO_FOLDER, _KO_TARGET = "var/run", "var/run/ko/", "run/ko/"
 
 
@@ -54,7 +52,6 @@ def read_layer(stream: Stream, found: Collection) -> UnpackedLayer:
         name = found.read_name(entry.name)
         folder, base = dirname(name), basename(name)
         _check_unambiguous(name or entry.is_folder, "a file outside the root folder")
-        _check_unambiguous(not _ESCAPED_BYTE.search(entry.name + entry.link), "an escape sequence in a name")
         _check_unambiguous(not _UNUSUAL_WHITEOUT.search(name) and name != _OPAQUE, "an unusual whiteout")
         layer.implied_folders.update(set(_list_parents(name)) - layer.folders)
         if base == _OPAQUE:

@@ -1,19 +1,24 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The names that files get where an artifact is installed, without what changes with each version."""
+"""The names under which the files of an archive are compared with those of the previous release.
+
+Every name that is shortened could hide a move: the diff would show a file as unchanged although the installer
+now puts it somewhere else, or nowhere.  Only two things are therefore left out.  One is a folder that
+contains the whole archive, which is compared separately.  The other is the version in the names of a wheel's
+own ``.dist-info`` and ``.data`` folders.
+"""
 
 import re
 from collections import Counter
 from collections.abc import Collection, Iterable
-from operator import itemgetter
 from typing import Final
 from unicodedata import normalize
 
-from quorumseal_addons.inspect.contents.inventory import Format
+from quorumseal_addons.inspect.formats.unpacking import AmbiguousArchiveError
 
-_WHEEL_FOLDER: Final = re.compile(r"([^/]+?)-\d[^/]*(\.(?:dist-info|data|egg-info)/)")
-_WHEEL_ROOT: Final = re.compile(r"[^/]*\.data/(?:purelib|platlib)/(?=.)")
+_WHEEL_FOLDER: Final = re.compile(r"\A([^/-]*)[^/]*(\.(?:dist-info|data))(?=/|\Z)")
+_WHEEL_LIBRARY: Final = re.compile(r"[^/]*\.data/(?:purelib|platlib)/(.+)", re.DOTALL)
 _VERSION: Final = re.compile(r"(?i)[-_.]?v?\d+(\.\d+)+([-+.]?(rc|beta|alpha|dev|post|[ab])[-.]?\d*)?")
-_NPM_FILE: Final = re.compile(r"[^/]+/package\.json")
+_NPM_FILE: Final = re.compile(r"[^/]+/package\.json", re.IGNORECASE)
 _MISLEADING: Final = re.compile(
     "[\0-\x1f\x7f-\x9f\u200b\u200e\u200f\u2028-\u202e\u2060-\u206f\ufeff\U000e0000-\U000e0fff"
     "\u061c\u115f\u1160\u3164\uffa0]"
@@ -21,30 +26,42 @@ _MISLEADING: Final = re.compile(
 """Control characters, spaces without width, and what turns text around; other languages need joiners."""
 
 
-def find_installed_names(names: Collection[str], format_: Format, file_name: str) -> dict[str, str]:
-    """Return the new name of each file; of two with the same one, the later replaces the earlier."""
-    is_npm = format_ is Format.ARCHIVE and any(map(_NPM_FILE.fullmatch, names))  # npm takes no zip
-    is_wheel = format_ is Format.ZIP and file_name.endswith(".whl")  # as for pip
-    outer = "" if is_npm or is_wheel else _find_outer_folder(names)
-    renamed = dict[str, str]()
-    for name in sorted(names, key=lambda each: "/" in each) if is_npm else names:
-        first, _, rest = name.partition("/")
-        if rest and (is_npm or first == outer):  # npm drops any first folder, and files without one
-            renamed[name] = rest
-        else:
-            renamed[name] = _WHEEL_ROOT.sub("", _WHEEL_FOLDER.sub(r"\1\2", name, 1), 1)
-    return renamed
+def find_top_folder(files: Collection[str], folders: Iterable[str]) -> str:
+    """Return the folder that contains every entry, which pip, uv and npm remove; empty if there is none."""
+    tops = {name.partition("/")[0] for name in (*files, *folders) if name}
+    return tops.pop() if len(tops) == 1 and tops.isdisjoint(files) else ""
 
 
-def _find_outer_folder(names: Collection[str]) -> str:
-    """Return the folder around everything.
+def check_npm_layout(files: Collection[str], top_folder: str) -> None:
+    """Refuse an npm package with several top-level entries.
 
-    One more file beside it must not give all files other names than last time, and so hide what is new.
+    npm merges all top-level folders and drops all top-level files, while other programs keep them.
     """
-    tops = Counter(name.partition("/")[0] for name in names if "/" in name)
-    folder, count = max(tops.items(), key=itemgetter(1), default=("", 0))
-    has_version = re.search(r"\d", folder) and not _WHEEL_FOLDER.match(f"{folder}/")
-    return folder if count == len(names) or (has_version and 2 * count > len(names)) else ""
+    if not top_folder and any(map(_NPM_FILE.fullmatch, files)):
+        raise AmbiguousArchiveError(
+            "it has a package.json, but its files are not all in one top-level folder"
+        )
+
+
+def check_wheel_layout(files: Iterable[str]) -> None:
+    """Refuse a wheel with a ``.dist-info`` or ``.data`` folder other than its own.
+
+    pip installs from any folder whose name ends in ``.data``, and uv only from the wheel's own.
+    """
+    folders = {match[0] for match in map(_WHEEL_FOLDER.match, files) if match}
+    stems = {folder.rpartition(".")[0] for folder in folders}
+    if len(stems) > 1 or any(f"{stem}.dist-info" not in folders for stem in stems):
+        raise AmbiguousArchiveError("it has a .data or .dist-info folder that does not belong to the wheel")
+
+
+def without_wheel_version(name: str) -> str:
+    return _WHEEL_FOLDER.sub(r"\1\2", name)
+
+
+def find_wheel_collisions(files: Iterable[str]) -> set[str]:
+    """Return the places to which a wheel installs two files, because it has three folders for libraries."""
+    places = Counter(match[1] if (match := _WHEEL_LIBRARY.fullmatch(name)) else name for name in files)
+    return {place for place, count in places.items() if count > 1}
 
 
 def find_twins(names: Iterable[str], deciding: Iterable[str]) -> set[str]:

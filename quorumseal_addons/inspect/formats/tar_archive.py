@@ -5,26 +5,30 @@ npm skips a header that it dislikes, and takes the file's bytes for the next hea
 Python's own reader also keeps every header, follows offsets backwards, and takes 30 s for a million files.
 """
 
+import hashlib
 import re
 import struct
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
-from posixpath import dirname
+from posixpath import normpath
 from typing import Final
+from urllib.parse import quote
 
 from quorumseal.value import Value, replace
-from quorumseal_addons.inspect.formats.collection import Collection
+from quorumseal_addons.inspect.formats.collection import Collection, decode_name
 from quorumseal_addons.inspect.formats.deciding_files import decides_what_runs
-from quorumseal_addons.inspect.formats.unpacking import Stream, UnreadableError
+from quorumseal_addons.inspect.formats.unpacking import AmbiguousArchiveError, Stream, UnreadableError
 
 BLOCK: Final = 512
+CONTROL_FOLDER: Final = "DEBIAN"
+"""The folder under which the control files of a Debian package are listed."""
 _MAX_HEADER_BYTES: Final = 1 << 20
 _SET_UID, _SET_GID, _GROUP_RUNS = 0o4000, 0o2000, 0o010
 _FILES, _HARD_LINK, _SYMBOLIC_LINK, _FOLDER = (b"0", b"\0"), b"1", b"2", b"5"
 _DEVICES: Final = {b"3": "a device", b"4": "a device", b"6": "a pipe"}
 _LONG_NAMES: Final = {b"L": b"path", b"K": b"linkpath"}
 _PAX, _PAX_FOR_ALL = b"x", b"g"
-_HEADER: Final = struct.Struct("100s8s8s8s12s12s8sc100s8s64x8s8s155s12s")
+_HEADER: Final = struct.Struct("100s8s8s8s12s12s8sc100s8s32s32s8s8s155s12s")
 _POSIX, _GNU, _OLDEST = b"ustar\x0000", b"ustar  \0", bytes(8)
 _NUMBER: Final = re.compile(rb" *([0-7]+)[ \0]*|\0+|\x80\0+(.{6})", re.DOTALL)
 """Octal, or binary and small enough for JavaScript."""
@@ -43,6 +47,10 @@ _RECORD: Final = re.compile(
     re.VERBOSE | re.DOTALL,
 )
 _CAPABILITY: Final = b"SCHILY.xattr.security.capability"
+_ATTRIBUTE: Final = re.compile(rb"SCHILY\.fflags|\w+\.xattr\.(?!com\.apple\.)")
+"""Extended attributes and file flags, except the notes that macOS attaches to most files."""
+_OWNER_KEYS: Final = (b"uid", b"gid", b"uname", b"gname")
+_MAX_OWNER_BYTES: Final = 64
 _ROOT_IN_FOLDER: Final = re.compile(rb"[^/]*/(?://|/?\\|/?[A-Za-z]:(?!:))")
 _NOT_PLAIN: Final = "it has an entry that installers read differently"
 
@@ -55,7 +63,12 @@ class TarEntry(Value):
     size: int
     mode: int
     link: bytes
+    owner: tuple[bytes, ...]
+    """The ids of the user and the group in decimal, and then their names."""
+    device: tuple[int, int]
     has_capabilities: bool = False
+    attributes_digest: str = ""
+    """A digest of the extended attributes, if there are any."""
     short_name: bytes = b""
     """The name in the header itself, if npm may take it: it can lose a pax name that is not ASCII."""
 
@@ -81,6 +94,19 @@ class TarEntry(Value):
         set_gid = self.mode & _SET_GID and self.mode & _GROUP_RUNS
         return bool(self.mode & _SET_UID or set_gid or self.has_capabilities)
 
+    def describe_mode(self, *, with_owner: bool) -> str:
+        """Return everything that an installer sets besides the name and the contents."""
+        parts = [] if self.kind == _SYMBOLIC_LINK else [f"{self.mode & 0o7777:04o}"]
+        is_root = self.owner[:2] == (b"0", b"0") and {*self.owner[2:]} <= {b"", b"root"}
+        if (with_owner or self.runs_as_owner) and not is_root:
+            user_id, group_id, user, group = map(quote, self.owner)
+            parts.append(f"owner {user_id}:{group_id}" + (f" ({user}:{group})" if user or group else ""))
+        if self.kind in _DEVICES:
+            parts.append(f"type {self.kind.decode()}, device {self.device[0]}:{self.device[1]}")
+        if self.attributes_digest:
+            parts.append(f"extended attributes {self.attributes_digest}")
+        return ", ".join(parts)
+
 
 def is_tar(head: bytes) -> bool:
     """Whether the first header has a checksum that fits; old ones have no other mark."""
@@ -95,14 +121,14 @@ def _has_checksum(block: bytes) -> bool:
 
 def _check_plain(is_plain: object) -> None:
     if not is_plain:
-        raise UnreadableError(_NOT_PLAIN)
+        raise AmbiguousArchiveError(_NOT_PLAIN)
 
 
 @lru_cache  # owners, modes and times are mostly those of the file before
 def _number(field: bytes) -> int:
     number = _NUMBER.fullmatch(field)
     if number is None:
-        raise UnreadableError(_NOT_PLAIN)
+        raise AmbiguousArchiveError(_NOT_PLAIN)
     return int(number[1], 8) if number[1] else int.from_bytes(number[2] or b"")
 
 
@@ -117,17 +143,25 @@ def read_tar(stream: Stream, found: Collection, *, below: str = "") -> None:
     begins_with_dot, short_names = set[bool](), set[str]()
     for entry in read_entries(stream):
         name = found.read_name(entry.name)
-        if not name or entry.is_folder:
+        if found.in_system and not below and name.partition("/")[0] == CONTROL_FOLDER:
+            raise AmbiguousArchiveError("it installs files that would be shown as its control files")
+        if entry.is_folder:
+            found.add_folder((below + name).rstrip("/"), entry.describe_mode(with_owner=found.in_system))
+            continue
+        if not name:
+            _check_plain(found.outside)  # Only a folder can be named ".".
             continue
         if not found.in_system:  # npm drops the first folder, even ".", and then what looks like a root
-            begins_with_dot.add(entry.name.startswith(b"./"))
+            found.has_dot_prefix = entry.name.startswith(b"./")
+            begins_with_dot.add(found.has_dot_prefix)
             _check_plain(len(begins_with_dot) == 1)
             _check_plain(not any(map(_ROOT_IN_FOLDER.match, (entry.name, entry.short_name))))
             if entry.short_name:
-                short_names.add(found.read_name(b"folder/" + entry.short_name.partition(b"/")[2]))
-        add_entry(stream, found, entry, below + name)
+                short_name = entry.short_name.partition(b"/")[2].decode("utf-8", "replace")
+                short_names.add(found.read_name(normpath(f"folder/{short_name}")))
+        add_entry(stream, found, entry, below + name, below=below)
     _check_short_names(short_names, found)
-    _check_nothing_behind_links(found)
+    found.check_tree()
 
 
 def _check_short_names(short_names: set[str], found: Collection) -> None:
@@ -137,26 +171,19 @@ def _check_short_names(short_names: set[str], found: Collection) -> None:
         _check_plain(not any(decides_what_runs(name, in_system=False) for name in short_names))
 
 
-def _check_nothing_behind_links(found: Collection) -> None:
-    """Refuse a file whose folder is a link: pip writes it where the link leads, over any other."""
-    links = {name for name, file in found.files.items() if file.link}
-    for folder in set(map(dirname, found.files)) if links else ():
-        found.budget.check_time()
-        while folder:
-            _check_plain(folder not in links)
-            folder = dirname(folder)
-
-
-def add_entry(stream: Stream, found: Collection, entry: TarEntry, name: str) -> None:
+def add_entry(stream: Stream, found: Collection, entry: TarEntry, name: str, *, below: str = "") -> None:
     """Add one file or link, under a name that was checked."""
+    mode = entry.describe_mode(with_owner=found.in_system)
+    found.budget.spend_name(mode)
     if entry.is_file:
-        found.add_file(name, entry.size, stream.read_parts(entry.size), runs_as_owner=entry.runs_as_owner)
+        data = stream.read_parts(entry.size)
+        found.add_file(name, entry.size, data, runs_as_owner=entry.runs_as_owner, mode=mode)
     elif entry.kind == _HARD_LINK:
-        found.add_same_file(name, found.read_name(entry.link))
+        found.add_same_file(name, below + found.read_name(entry.link), mode=mode)
     elif entry.kind == _SYMBOLIC_LINK:
-        found.add_link(name, entry.link.decode("utf-8", "backslashreplace"))
+        found.add_link(name, decode_name(entry.link), mode=mode)
     else:
-        found.add_link(name, _DEVICES[entry.kind])
+        found.add_link(name, _DEVICES[entry.kind], mode=mode)
 
 
 def read_entries(stream: Stream) -> Iterator[TarEntry]:
@@ -169,9 +196,7 @@ def read_entries(stream: Stream) -> Iterator[TarEntry]:
             extended, kinds = {}, b""
             continue
         if kinds and kinds + header.kind not in (b"LK", b"KL"):
-            raise UnreadableError(
-                "it says two things about one file, and installers differ in which they take"
-            )
+            raise AmbiguousArchiveError("it says two things about one file")
         said = _read_extended(header.kind, _read_padded(stream, header.size))
         if header.kind == _PAX_FOR_ALL:
             _check_plain(said.keys() == {b"comment"})  # git names its commit there
@@ -196,11 +221,12 @@ def _read_header(block: bytes) -> TarEntry:
         raise UnreadableError("it is cut off")
     if not _has_checksum(block):
         raise UnreadableError("it is damaged")
-    name, mode, user, group, size, time, _, kind, link, form, major, minor, prefix, rest = _HEADER.unpack(
-        block
-    )
-    for unused in (user, group, time, major, minor):
-        _number(unused)
+    fields = _HEADER.unpack(block)
+    name, mode, user_id, group_id, size, time, _, kind, link, form = fields[:10]
+    user, group, major, minor, prefix, rest = fields[10:]
+    _number(time)
+    ids = (b"%d" % _number(user_id), b"%d" % _number(group_id))
+    owner = (*ids, user.partition(b"\0")[0], group.partition(b"\0")[0])
     if form == _POSIX:
         prefix = _TIMES_AFTER_PREFIX.sub(b"", prefix)
     name, link, prefix = _text(name), _text(link), _text(prefix)
@@ -209,7 +235,15 @@ def _read_header(block: bytes) -> TarEntry:
     _check_plain(bool(link) == (kind in (_HARD_LINK, _SYMBOLIC_LINK)))
     _check_plain(kind != b"\0" or not name.endswith(b"/"))  # for Python a folder, whatever its long name is
     name = prefix + b"/" + name if prefix else name
-    return TarEntry(name=name, kind=kind, size=_number(size), mode=_number(mode), link=link)
+    return TarEntry(
+        name=name,
+        kind=kind,
+        size=_number(size),
+        mode=_number(mode),
+        link=link,
+        owner=owner,
+        device=(_number(major), _number(minor)),
+    )
 
 
 def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bool) -> TarEntry:
@@ -222,12 +256,17 @@ def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bo
         return header
     _check_plain(header.link or b"linkpath" not in extended)
     if b"size" in extended and extended[b"size"] != b"%d" % header.size:
-        raise UnreadableError("it says two sizes for one file")
+        raise AmbiguousArchiveError("it says two sizes for one file")
+    owner = tuple(map(extended.get, _OWNER_KEYS, header.owner))
+    _check_plain(max(map(len, owner)) <= _MAX_OWNER_BYTES)
+    attributes = sorted(item for item in extended.items() if _ATTRIBUTE.match(item[0]))
     return replace(
         header,
         name=name,
         link=extended.get(b"linkpath", header.link),
+        owner=owner,
         has_capabilities=_CAPABILITY in extended,
+        attributes_digest=hashlib.sha256(repr(attributes).encode()).hexdigest()[:32] if attributes else "",
         short_name=header.name if is_pax and not name.isascii() and name != header.name else b"",
     )
 
@@ -263,4 +302,4 @@ def _check_nothing_follows(stream: Stream) -> None:
     """Refuse files after the end: some installers stop there, and others go on."""
     while data := stream.read_up_to(1 << 20):
         if bytes(data).strip(b"\0"):
-            raise UnreadableError("something else follows its end")
+            raise AmbiguousArchiveError("something else follows its end")

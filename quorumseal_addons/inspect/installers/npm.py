@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What npm runs and fetches when it installs a package, and what editors start of an extension."""
 
+import json
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping
@@ -19,6 +20,16 @@ _MANIFEST: Final = re.compile(r"((?:.*/)?node_modules/(?:@[^/]+/)?[^/]+/|)packag
 _INSTALL_SCRIPTS: Final = ("preinstall", "install", "postinstall")
 _NEEDED: Final = ("peerDependencies", "dependencies", "optionalDependencies")
 _ALIAS: Final = re.compile(r"npm:(@?[^@]++)@?(.*)", re.DOTALL)
+_ROUTINE_PUBLISH_SETTING: Final = re.compile(
+    r"""publishConfig\.(?: access:\ "\w+" | tag:\ "[\w.-]+" | provenance:\ (?:true|false)
+    | registry:\ "https://registry\.npmjs\.org/?" )""",
+    re.VERBOSE,
+)
+_INSTALL_SETTINGS: Final = (
+    *("acceptDependencies", "bundleDependencies", "bundledDependencies", "config", "cpu", "deprecated"),
+    *("directories", "gypfile", "libc", "man", "os", "tag", "workspaces"),
+)
+"""The keys of package.json that npm acts on, and that have no finding of their own."""
 
 
 def _manifests(inventory: Inventory) -> Iterator[tuple[str, dict[str, object]]]:
@@ -61,6 +72,42 @@ def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
             yield Autostart(
                 place=event, when="whenever the editor starts", command=str(extension.get("main"))
             )
+
+
+def list_publish_settings(inventory: Inventory) -> set[str]:
+    """Return the settings in package.json that ``npm publish`` obeys or passes on to the registry.
+
+    ``publishConfig`` can hold any npm option.  For example, a proxy there receives the publishing token.
+    ``dist`` and keys with a leading underscore are normally written by the registry, and installers trust
+    them.
+    """
+    manifest = read_object(inventory.texts.get("package.json", "{}"))
+    config = manifest.get("publishConfig")
+    settings = {f"publishConfig.{key}": value for key, value in as_object(config).items()}
+    settings |= {key: value for key, value in manifest.items() if key == "dist" or key.startswith("_")}
+    if config and not isinstance(config, dict):
+        settings["publishConfig"] = config
+    return {_describe_setting(key, value) for key, value in settings.items()}
+
+
+def is_routine_publish_setting(setting: str) -> bool:
+    """Return whether a setting is known to leave the destination and the credentials of npm unchanged."""
+    return _ROUTINE_PUBLISH_SETTING.fullmatch(setting) is not None
+
+
+def list_install_settings(inventory: Inventory) -> set[str]:
+    """Return the other settings in package.json that decide where, whether, or how npm installs it."""
+    manifest = read_object(inventory.texts.get("package.json", "{}"))
+    return {_describe_setting(key, manifest[key]) for key in _INSTALL_SETTINGS if key in manifest}
+
+
+def find_package_name(inventory: Inventory) -> str:
+    """Return the name under which npm publishes the package; empty if it has none."""
+    return str(read_object(inventory.texts.get("package.json", "{}")).get("name", ""))
+
+
+def _describe_setting(key: str, value: object) -> str:
+    return f"{key}: {json.dumps(value, sort_keys=True)}"
 
 
 def find_parts(inventory: Inventory) -> set[str]:
