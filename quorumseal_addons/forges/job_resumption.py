@@ -12,6 +12,7 @@ from typing import Final
 
 from quorumseal.cli.explanations import explain_to_member
 from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.entries import EntryType
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey
@@ -37,7 +38,6 @@ class JobResumer:
     def __init__(self, host: OutletHost, key: PrivateKey) -> None:
         self._host, self._key = host, key
         self._position = 0
-        self._finished_policy = ""
 
     def follow(self, stop: threading.Event) -> None:
         while not stop.is_set():
@@ -48,11 +48,13 @@ class JobResumer:
 
     def work(self, *, wait_seconds: float = 0) -> None:
         """Resume what a new policy has interrupted. Raise a refusal if a retry could still succeed."""
-        if not self._host.entries(self._position, wait_seconds=wait_seconds):
+        entries = self._host.entries(self._position, wait_seconds=wait_seconds)
+        # The first entry of a log is a policy, so a restarted coordinator also looks once.
+        if not any(logged.entry.type is EntryType.POLICY for logged in entries):
+            self._position += len(entries)
             return
         with self._host.log() as (state, history):
-            is_new = state.policy.digest != self._finished_policy
-            interrupted = find_interrupted(state, history, at=self._host.now()) if is_new else []
+            interrupted = find_interrupted(state, history, at=self._host.now())
         temporary_failure = None
         for case, is_resumable in interrupted:
             if is_resumable and case.ceremony.request_key == Key.of(self._key.public):
@@ -66,7 +68,7 @@ class JobResumer:
                         temporary_failure = explained
         if temporary_failure is not None:
             raise temporary_failure
-        self._position, self._finished_policy = state.size, state.policy.digest
+        self._position = state.size
 
     def _resume(self, case: Case, state: LogState) -> None:
         now = cut_to_milliseconds(self._host.now())

@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.forges.stage.keyless import found_with_job, run_job
+from tests.stage.desk import eventually
 from tests.stage.issuer import issuing
 from tests.stage.team import OPERATOR, gather
 
@@ -30,7 +31,14 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
         (runner / "widget-1.0.tar.gz").write_text("built again")
         assert "quorumseal cancel widget@1.0" in run_job(team, "github", line, issuer.mint).text
 
-        for name in ("alice", "bob", "carol"):
+        # A new policy interrupts the request, and the coordinator resumes it without the job.
+        team.run("bob", "approve widget@1.0 --yes")
+        proposal = team.run("alice", "policy edit --renew --yes --json").json["proposal"]
+        team.run("bob", f"policy sign {proposal} --yes")
+        eventually(lambda: team.record("1.0")["verdict"]["state"] == "waiting")
+        team.run("bob", "approve --again --yes")
+
+        for name in ("alice", "carol"):
             team.run(name, "approve widget@1.0 --yes")
         team.publish("widget@1.0")
         assert team.verify("1.0").exit == 0

@@ -9,6 +9,7 @@ import pytest
 from quorumseal.kernel.statements import Rejection
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.cases import Ending
+from quorumseal.rules.endings import commits_at
 from quorumseal.rules.notes import (
     DecisionNotes,
     Extension,
@@ -126,8 +127,10 @@ def test_a_request_with_unreadable_notes_is_neither_approved_nor_committed_and_s
     notes = RequestNotes(deadline=office.now + DAY, supersedes=first.digest).to_json() | {"future_field": 1}
     request = office.force_request("bob", notes=notes)
     assert attempt(office, office.approve, request) == "statement.unreadable"
+    assert office.case(request).deadline == request.expires
     for name in ("alice", "carol"):
         office.force("statement", approval(name, request, office.now, ROLES).to_json(), request)
+    assert commits_at(office.case(request), office.state) is None
     assert office.case(office.approve(first)).is_committed
     assert office.case(request).ending is Ending.SUPERSEDED
 

@@ -2,6 +2,7 @@
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -126,3 +127,13 @@ def test_the_policy_comes_with_its_roots(served: Served) -> None:
     answer = wire.GetPolicyResponse.FromString(ask_raw(served, "GetPolicy", b""))
     assert (*map(read_envelope, answer.roots),) == served.state.signed.roots
     assert read_envelope(answer.policy) == served.state.signed.policy
+
+
+def test_a_newer_agents_veto_arrives_with_its_reason(served: Served) -> None:
+    request, reason, link = served.ask(), attached(100), served.link("carol")
+    notes: dict[str, Any] = {"reason": reason.digest, "future_field": request.digest}
+    veto = Rejection(
+        signer="carol", signed_at=now(), request=request.digest, roles=names("security"), notes=notes
+    )
+    link.submit(sign(veto, "carol"), [reason])
+    assert (served.state.open, link.get_attachments([reason.digest])) == ({}, {reason.digest: reason})

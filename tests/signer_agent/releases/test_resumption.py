@@ -58,6 +58,7 @@ def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(ap
         answer = approved.run("rita", command, ends=exit_code)
         assert "was interrupted by a policy change" in answer.text
         assert answer.out.endswith("quorumseal start --again\n")
+    assert "must first be resumed by rita" in approved.refused("alice", "approve --again", ends=0).text
     assert "Ask rita to resume it" in approved.run("alice", "show widget@1.0").text
     assert "Ask alice to renew their approvals" in approved.run("rita", "start --again --yes").text
     assert approved.run("alice", "show widget@1.0").out.endswith("quorumseal approve --again\n")
