@@ -63,6 +63,7 @@ def _judge_by(data: bytes, address: str, digest: str, known: Knowledge, demands:
     )
     with explaining(
         organisation=known.trust.organisation,
+        **known.hints,
         document=demands.bundle or "bundle",
         kind="a bundle",
         now=at,

@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Sends over one channel what there is to say and has not been said.  What it has said is in the database."""
 
+import json
 import threading
 import time
 from collections.abc import Iterator, Sequence
@@ -9,6 +10,7 @@ from hashlib import sha256
 from typing import Final
 
 from quorumseal.cli.refusals import ExplainedError
+from quorumseal.governance.review import sponsors_of
 from quorumseal.kernel.documents import Document, read_file, write_file
 from quorumseal.kernel.policy import Action
 from quorumseal.proofs.strict_json.values import cut_to_milliseconds
@@ -16,6 +18,7 @@ from quorumseal.record.record import digests_to_read, make_record
 from quorumseal.rules import labels
 from quorumseal.rules.cases import Case, cases_of, labelled_cases
 from quorumseal.rules.history import Logged
+from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state import LogState, case_of
 from quorumseal.rules.terms import is_drill
 from quorumseal.seams.host import reporting
@@ -30,7 +33,7 @@ from quorumseal_addons.notifications.notification import (
     members,
     without_agent,
 )
-from quorumseal_addons.notifications.policy_news import draw_policy_news
+from quorumseal_addons.notifications.policy_news import draw_policy_news, draw_stale_proposals
 from quorumseal_addons.notifications.release_news import PUBLISHED, ReleaseNews
 from quorumseal_addons.notifications.settings import ADD_ON, NotificationSettings
 
@@ -141,10 +144,25 @@ class Courier:
         now, proposals = self._host.now(), self._host.proposals()
         with self._host.log() as (state, history):
             news = list(draw_policy_news(state, history, proposals, at=now))
+        for previous in state.policy.history[-1:]:
+            news += draw_stale_proposals(state, self._recall_signers(previous), at=now)
+        self._remember_signers(state, proposals)
         with reporting(self._host, ADD_ON, "members"):
             self._check_reach(state)
         self._send(None, news, state, since, now)
         return now + LOOK_AGAIN
+
+    def _remember_signers(self, state: LogState, proposals: Sequence[Proposal]) -> None:
+        """Record who signed the open proposals, because the coordinator deletes them when they go stale."""
+        current = (proposal for proposal in proposals if proposal.policy.history == state.policy.lineage)
+        signers = {proposal.policy.digest: sponsors_of(proposal, state) for proposal in current}
+        paper, record = f"signers under {state.policy.digest}", json.dumps(signers).encode()
+        if signers and record != self._recall(paper):
+            self._remember(paper, record)
+
+    def _recall_signers(self, policy: str) -> dict[str, list[str]]:
+        signers: dict[str, list[str]] = json.loads(self._recall(f"signers under {policy}") or b"{}")
+        return signers
 
     def _check_reach(self, state: LogState) -> None:
         channels = self._settings.channels.values()

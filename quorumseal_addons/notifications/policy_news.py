@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What there is to say about the policy: it is new, it will expire, or the root must sign the next."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Final
 
@@ -116,6 +116,25 @@ def _draw_backlog(state: LogState, history: History, at: datetime) -> Iterator[N
                     f"A policy change interrupted {releases}. {advice} The first deadline is {due}.",
                 ),
                 command=command,
+            )
+
+
+def draw_stale_proposals(
+    state: LogState, signers_of: Mapping[str, Sequence[str]], *, at: datetime
+) -> Iterator[Notification]:
+    """Tell the signers of the proposals that were open under the previous policy and were not adopted."""
+    for digest, signers in signers_of.items():
+        if digest != state.policy.digest:
+            yield Notification(
+                kind="proposal-stale",
+                about=digest,
+                at=at,
+                to=frozenset(signers),
+                subject="A proposal that you signed was not adopted",
+                paragraphs=(
+                    "Another policy was adopted first. If you still want your change, propose it again.",
+                ),
+                command="quorumseal policy show",
             )
 
 

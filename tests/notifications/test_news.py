@@ -198,6 +198,20 @@ def test_the_root_hears_of_a_proposal_and_everybody_of_a_policy_and_of_a_block()
     assert office.told() == {"A key of dan is blocked": EVERYBODY}
 
 
+def test_the_signers_of_a_proposal_hear_that_another_policy_made_it_stale() -> None:
+    office = PostOffice()
+    office.proposed = [office.propose("carol", expires=office.now + 9 * DAY), office.propose("alice")]
+    office.told(MINUTE)
+    office.change()
+    office.proposed = []
+    office.restart()
+    assert office.told() == {
+        "acme has a new policy": EVERYBODY,
+        "A proposal that you signed was not adopted": "carol",
+    }
+    assert office.told(MINUTE) == {}
+
+
 def test_the_root_is_told_in_working_time_that_the_policy_will_expire() -> None:
     office = PostOffice(at=MONDAY, expires=MONDAY + 65 * DAY)
     expires = "The policy of acme expires on 27 Jan 2027"

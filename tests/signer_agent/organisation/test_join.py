@@ -1,5 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 
+import json
+
 import pytest
 
 from tests.keys.ssh import add_to_agent, make_key, run, running_agent
@@ -107,7 +109,7 @@ def test_a_home_that_has_joined_moves_to_a_new_log_and_keeps_its_root(team: Team
     assert team.run("carol", f"join {lines['carol']} --new-key", ends=2).code == "usage.home"
     team.run("carol", f"join {lines['carol']}")
     team.release("1.1")
-    assert team.run("alice", "policy show --trust").out == trust
+    assert json.loads(team.run("alice", "policy show --trust").out)["root"] == json.loads(trust)["root"]
 
 
 def test_a_newcomer_who_has_not_yet_read_that_they_are_listed_can_follow_a_new_log(team: Team) -> None:

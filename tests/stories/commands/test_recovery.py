@@ -3,9 +3,28 @@
 
 import re
 import shutil
+from argparse import Namespace
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
 
 import pytest
 
+from quorumseal.governance.review import review_change
+from quorumseal.kernel.documents import read_file, read_payload, write_payload
+from quorumseal.kernel.entries import Outcome, heads_of
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.status import Status, StatusFile
+from quorumseal.keys.sources import unlock_key
+from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
+from quorumseal.value import replace
+from signer_agent.organisation.join_command import _has_signed_new_log
+from signer_agent.organisation.proposals import read_memory, report_proposal
+from tests.stage import documents
+from tests.stage.agents import code_of, open_laptops
+from tests.stage.keys import key
+from tests.stage.log import WrittenLog
+from tests.stage.office import POLICY, witnessed_log
 from tests.stage.team import Team
 
 pytestmark = pytest.mark.slow
@@ -81,3 +100,111 @@ def test_a_thiefs_proposal_is_signed_neither_by_yes_nor_after_the_block(team: Te
     assert drafted.json["proposal"] not in (thiefs, unblocking)
     assert team.run("bob", f"policy sign {drafted.json['proposal']} --yes --json").json["adopted"]
     assert team.run("thief", "policy sign --yes", ends=None).code == "caller.unknown"
+
+
+def forge_release(status: bytes, root_keys: list[Path], folder: Path) -> None:
+    """Write widget 6.6 with a bundle and a status file, using only a public status file and root keys."""
+    file, at = read_file(status, StatusFile), datetime.now(UTC).replace(microsecond=0)
+    true, outcomes = (
+        read_payload(file.signed.policy.payload, Policy),
+        read_payload(file.status.payload, Status).outcomes,
+    )
+    policy = documents.with_digest(
+        replace(
+            true,
+            history=true.lineage,
+            seen=heads_of(outcomes)[-1],
+            log=documents.log("x", origin="forged"),
+            signers=tuple(replace(signer, keys=(key(signer.name),)) for signer in true.signers),
+        )
+    )
+    envelope = join_envelopes(
+        sign_payload(write_payload(policy), unlock_key(str(path), None)) for path in root_keys
+    )
+    root = read_payload(file.signed.roots[-1].payload, Root)
+    log = WrittenLog(
+        documents.Governance(root=root, policy=policy, signed=replace(file.signed, policy=envelope)), at
+    )
+    artifact = documents.subject("widget-6.6.tar.gz", b"malware")
+    asked = documents.request("alice", policy, at, version="6.6", artifacts=(artifact,))
+    log.add(asked, documents.sign(asked, "alice"), at)
+    for signer in policy.signers:
+        log.add(asked, documents.approval(signer.name, asked, at, " ".join(signer.roles)), at)
+    outcomes = (*outcomes, Outcome(commit=log.commit(asked, at).digest))
+    entry = log.state(outcomes, at)
+    log.cosign("x", at)
+    (folder / artifact.name).write_bytes(b"malware")
+    (folder / "widget@6.6.quorumseal.json").write_bytes(log.bundle(asked))
+    (folder / "status.json").write_bytes(log.status_file(entry, outcomes, at))
+
+
+def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(team: Team) -> None:
+    team.found().release("1.0")
+    team.publish("widget@1.0")
+    consumer = team.machine("consumer")
+    old_status, retired = (consumer / "status.json").read_bytes(), []
+    for member in "bob", "carol":
+        copy = team.machine("thief") / f"{member}.key"
+        retired.append(Path(shutil.copy(team.machine(member) / ".quorumseal/signing.key", copy)))
+        team.run(member, "key rotate --no-passphrase --yes")
+    name = team.run("alice", "policy sign --yes --json").json["proposal"]
+    team.run("bob", f"policy sign {name} --yes")
+    team.publish("--status")
+    warned = team.verify("1.0")
+    assert (warned.exit, "pins a retired root" in warned.text) == (0, True)
+    forge_release(old_status, retired, consumer)
+    assert team.verify("6.6").exit == 0, "the forgery works against the founding root"
+
+    trust = team.run("alice", "policy show --trust").out
+    (consumer / "trust.json").write_text(trust)
+    assert team.verify("6.6").code == "root.not_pinned"
+    assert team.run("consumer", "trust update --status status.json", ends=3).code == "root.not_pinned"
+    assert (consumer / "trust.json").read_text() == trust
+
+    (consumer / "status.json").unlink()
+    assert "get acme's newest status.json" in team.verify("1.0").text
+    team.publish("--status")
+    verified = team.verify("1.0")
+    assert (verified.exit, "retired root" in verified.text) == (0, False)
+    team.stop()
+    assert team.run("alice", "policy show --trust", ends=None).out == ""
+
+
+def test_yes_does_not_invalidate_a_release_only_for_lack_of_evidence(team: Team) -> None:
+    """For alice, who was offline, a release that only the victim witnessed looks like a backdated one."""
+    team.found().release("1.0")
+    revocation = f"policy edit --revoke-key carol --since {datetime.now(UTC).isoformat()} --yes"
+    refused = team.run("alice", revocation, ends=3)
+    assert (refused.code, "The log dates widget@1.0 before the theft" in refused.text) == (
+        "proposal.unproven",
+        True,
+    )
+    assert team.run("alice", "policy show --json").json["proposals"] == []
+
+
+def test_an_adoption_names_the_proposals_that_it_makes_stale(team: Team) -> None:
+    team.found()
+    stale = propose_root_of_one(team, "carol")
+    name = team.run("alice", "policy edit --renew --renew-root --yes --json").json["proposal"]
+    signed = team.run("bob", f"policy sign {name} --yes --json")
+    assert (signed.json["adopted"], signed.json["stale"]) == (True, [stale])
+    assert "the proposal that carol signed becomes stale" in signed.text
+
+
+def test_the_last_signer_fails_if_the_coordinator_withholds_the_policy(tmp_path: Path) -> None:
+    with open_laptops(tmp_path) as laptops:
+        agent, proposal = laptops.synced("bob"), laptops.office.propose("alice bob")
+        review = review_change(proposal, read_memory(agent), at=laptops.office.now)
+        report = partial(report_proposal, agent, proposal, review, agent.state, since=None, as_json=True)
+        assert code_of(report) == "proposal.not_adopted"
+        laptops.office.adopt(proposal)
+        assert code_of(report) is None
+
+
+def test_join_with_yes_signs_no_new_log_that_also_changes_the_policy(tmp_path: Path) -> None:
+    with open_laptops(tmp_path) as laptops:
+        agent, log = laptops.synced("alice"), witnessed_log(origin="log.acme.example/2")
+        laptops.link.proposals = [laptops.office.propose("carol", log=log, signers=POLICY.signers[:-1])]
+        arguments = Namespace(code=None, yes=True, json=True)
+        assert code_of(lambda: _has_signed_new_log(agent, arguments)) == "proposal.unnamed"
+        assert len(laptops.link.proposals) == 1
