@@ -319,6 +319,12 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
         "name of a folder",
     ),
     "an opaque root folder": (_with_layers(EVIL, tar(entry(".wh..wh..opq")), BASE), "unusual whiteout"),
+    "an attribute that makes a folder opaque": (
+        _with_layers(
+            tar(entry("etc", kind=DIRTYPE, mode=0o755, pax={"SCHILY.xattr.trusted.overlay.opaque": "y"}))
+        ),
+        "attribute for overlayfs",
+    ),
     "a whiteout of the parent folder": (_with_layers(tar(entry("usr/bin/.wh.."))), "unusual whiteout"),
     "a whiteout after its file": (
         _with_layers(tar(entry("usr/bin/app", "new"), entry("usr/bin/.wh.app"))),
@@ -371,15 +377,16 @@ def _generate_layer(random: Random) -> LayerDraft:
             entries += [folder("/".join(parts[:depth])) for depth in range(1, len(parts))]
         name = random.choice(["", "", "./", "/"]) + path
         mode = random.choice([0o644, 0o644, 0o755, 0o4755])
+        owner = random.choice([{}, {}, {}, {"uid": "1000", "gid": "50"}])
         kind = random.choices(
             ["file", "folder", "symlink", "hard link", "whiteout", "opaque"], [8, 2, 4, 1, 3, 2]
         )[0]
         entries.append(
             {
-                "file": entry(name, f"contents {random.getrandbits(32)}", mode=mode),
-                "folder": folder(name),
+                "file": entry(name, f"contents {random.getrandbits(32)}", mode=mode, pax=owner),
+                "folder": entry(name, kind=DIRTYPE, mode=random.choice([0o755, 0o700, 0o777]), pax=owner),
                 "symlink": symlink(name, random.choice(_LINK_TARGETS)),
-                "hard link": entry(name, kind=LNKTYPE, link=files[-1], mode=mode),
+                "hard link": entry(name, kind=LNKTYPE, link=files[-1], mode=mode, pax=owner),
                 "whiteout": entry(f"./{parent}/.wh.{base}"),
                 "opaque": entry(f"{path}/.wh..wh..opq"),
             }[kind]

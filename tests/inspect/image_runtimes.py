@@ -50,6 +50,8 @@ class Installation:
 
     files: dict[str, str]
     """See ``describe_file``."""
+    modes: dict[str, str]
+    """The permissions and owners of regular files and folders, written as in an inventory."""
     command: list[str]
     user_id: str
     environment: list[str]
@@ -75,6 +77,17 @@ def _list_files(root: Path) -> dict[str, str]:
                     digest, link, is_set_uid=bool(mode & stat.S_ISUID)
                 )
     return files
+
+
+def _list_modes(root: Path) -> dict[str, str]:
+    modes = {}
+    for folder, folders, names in os.walk(root):
+        for path in (Path(folder, name) for name in folders + names):
+            if not path.is_symlink() and path.exists():
+                status = path.stat()
+                owner = f", owner {status.st_uid}:{status.st_gid}" if status.st_uid or status.st_gid else ""
+                modes[str(path.relative_to(root))] = f"{stat.S_IMODE(status.st_mode):04o}{owner}"
+    return modes
 
 
 def _run(*command: str | Path) -> str | None:
@@ -159,8 +172,10 @@ class Containerd:
         target = self._folder / "data" / name
         mount_command = self._run_ctr(namespace, "snapshots", option, "mounts", target, name)
         assert _run(*self._enter, "sh", "-ec", f"mkdir {target}; {mount_command}") is not None
+        root = Path(f"/proc/{self._process_id}/root{target}")
         return Installation(
-            files=_list_files(Path(f"/proc/{self._process_id}/root{target}")),
+            files=_list_files(root),
+            modes=_list_modes(root),
             command=process.get("args", []),
             user_id=str(process["user"]["uid"]),
             environment=process.get("env", []),
@@ -202,8 +217,10 @@ def install_with_skopeo(image: Path, transport: str) -> Installation | None:
             return None
         settings = json.loads(inspected)["config"]
         (stored,) = json.loads((folder / "root/vfs-images/images.json").read_text())
+        root = folder / "root/vfs/dir" / stored["layer"]
         return Installation(
-            files=_list_files(folder / "root/vfs/dir" / stored["layer"]),
+            files=_list_files(root),
+            modes=_list_modes(root),
             command=settings.get("Entrypoint", []) + settings.get("Cmd", []),
             user_id=settings.get("User", "").partition(":")[0] or "0",
             environment=settings.get("Env", []),

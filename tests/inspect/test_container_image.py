@@ -8,7 +8,7 @@ import sys
 from base64 import b64encode
 from collections.abc import Callable
 from pathlib import Path
-from tarfile import LNKTYPE
+from tarfile import DIRTYPE, LNKTYPE
 from typing import Any
 
 import pytest
@@ -232,6 +232,12 @@ def _with_settings(**settings: Any) -> ImageDraft:
             ImageDraft(manifest={"annotations": {"run.oci.handler": "wasm"}}),
             "warning",
             "manifest annotation run.oci.handler: wasm",
+        ),
+        (_with_top_layer(entry("etc", kind=DIRTYPE, mode=0o777))("1"), "fact", "etc/: 0777 (was 0755)"),
+        (
+            _with_top_layer(entry("usr/bin/app", "honest", pax={"uid": "1000"}))("1"),
+            "fact",
+            "usr/bin/app: 0644, owner 1000:0 (was 0644)",
         ),
         (ImageDraft(config={"architecture": "riscv"}), "warning", "Platform: linux/riscv"),
         (

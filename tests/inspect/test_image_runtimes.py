@@ -66,6 +66,11 @@ def _list_differences(shown: Inventory, installed: Installation) -> Iterator[str
     if "var/run/ko/data" in files and missing & {"var/run/ko/data", "run/ko/data"}:
         missing -= {"var/run/ko/data"} if "run/ko/data" in installed.files else {"run/ko/data", "var/run"}
     yield from (f"{name!r} is shown, but not installed" for name in missing)
+    for name, mode in installed.modes.items():
+        file = shown.files.get(name) if name in installed.files else None
+        shown_mode = file.mode.partition(", hard link")[0] if file else shown.folders.get(name, "0755")
+        if mode != shown_mode and (file or name not in installed.files):
+            yield f"{name!r} has the mode {mode}, but {shown_mode} is shown"
 
     settings = shown.settings
     command = shlex.split(f"{settings.get('Entrypoint', '')} {settings.get('Cmd', '')}")
@@ -93,6 +98,7 @@ def test_each_runtime_installs_an_honest_image_and_the_oracle_notices_any_differ
             replace(shown, files={name: file for name, file in shown.files.items() if file != app}),
             replace(shown, files={**shown.files, "usr/bin/app": replace(app, is_set_uid=True)}),
             replace(shown, files={**shown.files, "usr/bin/other": app}),
+            replace(shown, folders={"usr": "0777"}),
             replace(shown, settings={**shown.settings, "User": "1001"}),
         ):
             assert len([*_list_differences(wrong, installed)]) == 1

@@ -4,13 +4,14 @@
 import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterator, Mapping
+from posixpath import dirname
 from typing import Final
 
 from quorumseal.record.findings import Finding
 from quorumseal.record.marks import Mark
 from quorumseal.terminal.words import count_text, size_text
 from quorumseal.value import Value, replace
-from quorumseal_addons.inspect.contents.inventory import ContainedFile, Format, Inventory
+from quorumseal_addons.inspect.contents.inventory import USUAL_FOLDER_MODE, ContainedFile, Format, Inventory
 from quorumseal_addons.inspect.contents.source_files import SourceFiles, compare_with_source
 from quorumseal_addons.inspect.findings import alarm, fact, warning
 from quorumseal_addons.inspect.formats.source_code import MAX_READABLE_LINE_BYTES, is_code
@@ -364,6 +365,22 @@ def _find_new_settings(both: _Comparison) -> Iterator[Finding]:
         yield fact("settings", "These settings of the image are new or have changed", changed)
 
 
+def _find_image_permissions(both: _Comparison) -> Iterator[Finding]:
+    """List new permissions and owners in an image, because an image in a registry has no diff."""
+    old, new = both.old, both.new
+    if new.format is not Format.IMAGE or new.incomplete:
+        return
+    modes = [
+        (f"{name}/", old.folders.get(name, USUAL_FOLDER_MODE), new.folders.get(name, USUAL_FOLDER_MODE))
+        for name in sorted(new.folders.keys() | (old.folders.keys() & set(map(dirname, new.files))))
+    ]
+    modes += [
+        (name, old.files[name].mode, file.mode) for name, file in new.files.items() if name in old.files
+    ]
+    if changed := [f"{name}: {now} (was {before})" for name, before, now in modes if now != before]:
+        yield fact("permissions", "These files and folders have other permissions or owners", changed)
+
+
 def _find_addresses(both: _Comparison) -> Iterator[Finding]:
     if names := sorted(both.new.addresses - both.old.addresses):
         text = "Its code names an address that it did not name before"
@@ -434,6 +451,7 @@ _RULES: Final[tuple[Callable[[_Comparison], Iterator[Finding]], ...]] = (
     _find_moved_top_folder,
     _find_growth,
     _find_new_settings,
+    _find_image_permissions,
     _find_new_abilities,
     _find_addresses,
     _count,

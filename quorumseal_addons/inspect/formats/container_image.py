@@ -239,6 +239,9 @@ def _add_artifact(layers: Sequence[_Blob], found: Collection) -> None:
         folder = f"layer {number}" if len(layers) > 1 else ""
         for name in blob.layer.found.files:
             copy_file(blob.layer.found, name, found, join(folder, name))
+        found.folders |= {
+            join(folder, name).rstrip("/"): mode for name, mode in blob.layer.found.folders.items()
+        }
         copy_observations(blob.layer.found, found)
 
 

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 from posixpath import basename, dirname, join
 from typing import Final
 
+from quorumseal_addons.inspect.contents.inventory import USUAL_FOLDER_MODE
 from quorumseal_addons.inspect.formats.collection import Collection
 from quorumseal_addons.inspect.formats.tar_archive import TarEntry, add_entry, read_entries
 from quorumseal_addons.inspect.formats.unpacking import Stream, UnreadableError
@@ -27,8 +28,6 @@ class UnpackedLayer:
 
     def __init__(self, found: Collection) -> None:
         self.found = found
-        self.folders = set[str]()
-        """The folders that have an entry of their own."""
         self.implied_folders = set[str]()
         """The folders that had no entry yet when something was put into them, at any depth."""
         self.whiteouts = set[str]()
@@ -53,7 +52,8 @@ def read_layer(stream: Stream, found: Collection) -> UnpackedLayer:
         folder, base = dirname(name), basename(name)
         _check_unambiguous(name or entry.is_folder, "a file outside the root folder")
         _check_unambiguous(not _UNUSUAL_WHITEOUT.search(name) and name != _OPAQUE, "an unusual whiteout")
-        layer.implied_folders.update(set(_list_parents(name)) - layer.folders)
+        _check_unambiguous(not entry.has_overlay_attributes, "an extended attribute for overlayfs")
+        layer.implied_folders.update(parent for parent in _list_parents(name) if parent not in found.folders)
         if base == _OPAQUE:
             # A runtime that unpacks entry by entry now deletes the subfolders that had no entry.
             found.budget.check_time()
@@ -63,13 +63,14 @@ def read_layer(stream: Stream, found: Collection) -> UnpackedLayer:
         elif base.startswith(_WHITEOUT):
             layer.whiteouts.add(join(folder, base.removeprefix(_WHITEOUT)))
         elif entry.is_folder:
-            layer.folders.add(name)
+            found.budget.spend_file()
+            found.folders[name] = entry.describe_mode(with_owner=True)
         else:
             if entry.is_hard_link:
                 _check_hard_link(entry, headers.get(found.read_name(entry.link)))
             headers[name] = entry
             add_entry(stream, found, entry, name)
-    folders = layer.folders | layer.implied_folders
+    folders = found.folders.keys() | layer.implied_folders
     _check_unambiguous(folders.isdisjoint(headers), "a file or link with the name of a folder")
     _check_unambiguous(layer.whiteouts.isdisjoint({*folders, *headers}), "a whiteout for its own files")
     return layer
@@ -88,8 +89,15 @@ def stack_layer(layer: UnpackedLayer, found: Collection) -> None:
     crossed = layer.implied_folders & found.files.keys()
     is_ko_data = crossed == {_KO_LINK} and _is_ko_data(layer, found)
     _check_unambiguous(is_ko_data or not crossed, "an entry below a link or file of another layer")
-    for name in (*_list_removed(layer, found.files), *layer.folders):
+    for name in (*_list_removed(layer, found.files), *layer.found.folders):
         found.remove(name)
+    for name in (*_list_removed(layer, found.folders), *layer.found.files):
+        found.folders.pop(name, None)
+    found.folders = (
+        dict.fromkeys(layer.implied_folders - crossed, USUAL_FOLDER_MODE)
+        | found.folders
+        | layer.found.folders
+    )
     for name in layer.found.files:
         copy_file(layer.found, name, found, name)
         if is_ko_data:
@@ -115,7 +123,7 @@ def copy_observations(source: Collection, target: Collection) -> None:
 
 
 def _list_removed(layer: UnpackedLayer, files: Mapping[str, object]) -> list[str]:
-    """Return the lower files that the layer deletes, or whose folder it replaces with a file."""
+    """Return the lower files or folders that the layer deletes, or whose folder it replaces with a file."""
     emptied = {*layer.whiteouts, *layer.opaque_folders, *layer.found.files}
     is_emptied = {
         folder: not emptied.isdisjoint([folder, *_list_parents(folder)]) for folder in {*map(dirname, files)}
@@ -132,7 +140,7 @@ def _is_ko_data(layer: UnpackedLayer, lower: Collection) -> bool:
     return (
         lower.files[_KO_LINK].link in ("/run", "../run")
         and not any(name == "run" or f"{name}/".startswith(folders) for name in lower.files)
-        and all(f"{name}/".startswith(_KO_FOLDER) for name in layer.folders)
+        and all(f"{name}/".startswith(_KO_FOLDER) for name in layer.found.folders)
         and all(name.startswith(_KO_FOLDER) and not file.link for name, file in layer.found.files.items())
         and not (layer.whiteouts or layer.opaque_folders)
     )

@@ -49,6 +49,10 @@ _RECORD: Final = re.compile(
 _CAPABILITY: Final = b"SCHILY.xattr.security.capability"
 _ATTRIBUTE: Final = re.compile(rb"SCHILY\.fflags|\w+\.xattr\.(?!com\.apple\.)")
 """Extended attributes and file flags, except the notes that macOS attaches to most files."""
+_OVERLAY_ATTRIBUTE: Final = re.compile(
+    rb"\w+\.xattr\.(?:trusted|user)\.(?:(?:fuse)?overlay(?:fs)?\.(?!impure$|origin$)|containers\.)"
+)
+"""Some builders leak ``impure`` and ``origin`` into their layers, but those two change no file."""
 _OWNER_KEYS: Final = (b"uid", b"gid", b"uname", b"gname")
 _MAX_OWNER_BYTES: Final = 64
 _ROOT_IN_FOLDER: Final = re.compile(rb"[^/]*/(?://|/?\\|/?[A-Za-z]:(?!:))")
@@ -69,6 +73,8 @@ class TarEntry(Value):
     has_capabilities: bool = False
     attributes_digest: str = ""
     """A digest of the extended attributes, if there are any."""
+    has_overlay_attributes: bool = False
+    """Whether an extended attribute tells overlayfs to hide files, or to take them from elsewhere."""
     short_name: bytes = b""
     """The name in the header itself, if npm may take it: it can lose a pax name that is not ASCII."""
 
@@ -266,6 +272,7 @@ def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bo
         link=extended.get(b"linkpath", header.link),
         owner=owner,
         has_capabilities=_CAPABILITY in extended,
+        has_overlay_attributes=any(map(_OVERLAY_ATTRIBUTE.match, extended)),
         attributes_digest=hashlib.sha256(repr(attributes).encode()).hexdigest()[:32] if attributes else "",
         short_name=header.name if is_pax and not name.isascii() and name != header.name else b"",
     )
