@@ -23,6 +23,7 @@ from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.findings import Finding, read_findings, write_findings
 from quorumseal.record.marks import Mark
 from quorumseal.rules.attachments import SALT_BYTES
+from quorumseal.rules.notes import RequestNotes
 from quorumseal.value import replace
 from quorumseal_addons.pages.phone.page_file import write_page
 from tests.fuzz.target import Target, check_honest
@@ -59,7 +60,9 @@ _REQUEST_LINE: Final = 3
 def _write_draft() -> bytes:
     """alice has signed an alarm, and bob nothing.  What no thief can sign stands there with its signature."""
     why, found = _SALT + b"Faster.", [_SALT + write_findings(each) for each in ([_ALARM], [])]
-    asked = request("rita", _POLICY, START, notes={"reason": digest_of(why)})
+    asked = request(
+        "rita", _POLICY, START, notes=RequestNotes(deadline=START + DAY, reason=digest_of(why)).to_json()
+    )
     lines = [write_payload(ROOT), write_payload(_POLICY), why, write_payload(asked), *found]
     for name, findings in zip(("alice", "bob"), found, strict=True):
         notes = {"findings": digest_of(findings), "reason": digest_of(why)}
