@@ -12,6 +12,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
+from coordinator.log.rewind_detector import find_rewind
 from coordinator.membership.operations import read_pending
 from coordinator.operator.invitations import address_for_jobs
 from coordinator.process.server_certificate import ServerTls, read_tls
@@ -20,6 +21,9 @@ from coordinator.server.database import check_database
 from coordinator.server.monitor import Health, fetch_health
 from coordinator.server.settings import CoordinatorSettings, Folder, read_settings
 from coordinator.storage.engines import file_of
+from coordinator.storage.location import find_timeline
+from coordinator.storage.replication import count_replicas, is_synchronous
+from coordinator.storage.sessions import has_serving_coordinator
 from coordinator.storage.storage import Storage
 from quorumseal.cli.diagnoses import Diagnosis, fine, refused, warning, wrong
 from quorumseal.cli.refusals import ExplainedError
@@ -74,9 +78,51 @@ def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[Dia
 def _examine_running(settings: CoordinatorSettings, health: Health) -> Iterator[Diagnosis]:
     yield fine(f"It {'serves' if health.is_serving else 'stands by'} on {settings.listen}")
     yield from (refused(settings.folder.complete(each)) for each in health.faults)
+    if not health.is_serving:
+        yield from _examine_other_coordinator(settings)
     tls = read_tls(settings.tls_certificate, settings.tls_key)
     for address in settings.address.split(","):
         yield _try_address(address, tls)
+
+
+def _examine_other_coordinator(settings: CoordinatorSettings) -> Iterator[Diagnosis]:
+    """A standby is healthy only while another coordinator serves and may write."""
+    with closing(Storage(settings.database, settings.organisation)) as storage:
+        with storage.engines.reading() as connection:
+            is_served = storage.engines.postgresql and has_serving_coordinator(connection)
+        if not is_served:
+            yield wrong(
+                "No coordinator serves",
+                "If a failover is in progress, try again in a few seconds. Otherwise, read this "
+                "coordinator's running log to see why it does not take over.",
+            )
+        if rewind := find_rewind(storage, settings.high_water_mark):
+            yield refused(settings.folder.complete(rewind))
+
+
+def _examine_replication(storage: Storage) -> list[Diagnosis]:
+    if not storage.engines.postgresql:
+        return []
+    with storage.engines.reading() as connection:
+        synchronous, replicas = is_synchronous(connection), count_replicas(connection)
+        timeline = find_timeline(connection)
+    found = []
+    if synchronous and replicas:
+        found.append(fine("PostgreSQL replicates synchronously"))
+    elif synchronous:
+        says = "PostgreSQL waits for a synchronous replica and none is connected, so nothing can be written"
+        found.append(wrong(says, "Start a replica, or repair its connection to the primary."))
+    elif replicas:
+        says = (
+            "PostgreSQL replicates asynchronously, so a failover can lose entries and waits for every witness"
+        )
+        found.append(warning(says, "Set synchronous_standby_names, and keep synchronous_commit on."))
+    if timeline is None:
+        says = (
+            "PostgreSQL does not reveal its timeline, so a point-in-time recovery in place can go unnoticed"
+        )
+        found.append(warning(says, "Allow pg_current_wal_lsn(), or always restore to a new host name."))
+    return found
 
 
 def _try_address(address: str, tls: ServerTls) -> Diagnosis:
@@ -109,7 +155,8 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         state = check_database(settings, storage)
         with storage.reading() as transaction:
             pending = read_pending(transaction, state, at=at)
-        coordinators = storage.coordinators()
+        coordinators, replication = storage.coordinators(), _examine_replication(storage)
+    yield from replication
     if state is None:
         yield _judge_founding(settings, pending)
         return

@@ -4,8 +4,8 @@
 Errors never contain stored data, such as reasons: they may be shown in the running log.
 
 SQLite takes one writer at a time: write transactions begin IMMEDIATE, and reads use connections that cannot
-write.  On PostgreSQL, the same two pools keep long reads away from writes.  A coordinator's writer has a
-session of its own (``writer_session``).
+write.  On PostgreSQL, the same two pools keep long reads away from writes.  A coordinator's writer has
+connections of its own (``writer_session``).
 """
 
 import os
@@ -37,6 +37,7 @@ _WRITE_PROBE: Final = (
 )
 _DAMAGED: Final = (sqlite3.SQLITE_CORRUPT, sqlite3.SQLITE_NOTADB)
 _LOCK_TIMEOUT: Final = "55P03"
+_READ_ONLY: Final = "25006"
 _UNAVAILABLE: Final = (OperationalError, InterfaceError, PoolTimeoutError)
 """Errors that say that the database is away or full, not that a query was wrong."""
 
@@ -107,9 +108,10 @@ class Engines:
         except SQLAlchemyError as error:
             original = getattr(error, "orig", None)
             reason = str(original or error).partition("\n")[0]
-            if getattr(original, "sqlstate", None) == _LOCK_TIMEOUT:
+            sqlstate = getattr(original, "sqlstate", None)
+            if sqlstate == _LOCK_TIMEOUT:
                 raise self._find_lock() from error
-            if isinstance(error, _UNAVAILABLE):
+            if isinstance(error, _UNAVAILABLE) or sqlstate == _READ_ONLY:
                 raise CannotWriteError(reason) from error
             next_step, command = "See what the database reports.", ""
             if getattr(original, "sqlite_errorcode", None) in _DAMAGED:

@@ -1,5 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Connections to PostgreSQL: they refuse a server that could forget what it confirmed."""
+"""Connections to PostgreSQL: they refuse a server that could forget what it confirmed.
+
+Nothing here outlasts a transaction, because a pooler may give each transaction a different session.
+"""
 
 import os
 import socket
@@ -8,13 +11,14 @@ from contextlib import contextmanager, suppress
 from typing import Any, Final
 from weakref import WeakSet
 
-from sqlalchemy import Engine, create_engine, event
+from sqlalchemy import Connection, Engine, create_engine, event
 from sqlalchemy.engine import URL
 
+from coordinator.storage.failures import StorageFailedError
 from quorumseal.cli.refusals import ExplainedError
 
 MAX_SILENCE_SECONDS: Final = 5
-"""After this many seconds of silence, PostgreSQL ends a writer's session."""
+"""After this many seconds of silence, PostgreSQL ends a transaction that writes."""
 # With one of these off, a server that loses power may lose what it confirmed.
 _MUST_BE_ON: Final = ("fsync", "full_page_writes", "synchronous_commit")
 _NETWORK: Final = {
@@ -29,7 +33,7 @@ WRITE_TIMEOUTS: Final = {
     "idle_in_transaction_session_timeout": MAX_SILENCE_SECONDS,
     "tcp_user_timeout": MAX_SILENCE_SECONDS,
 }
-"""Seconds, for sessions that write: a client that freezes in a transaction must not stop others."""
+"""Seconds, for transactions that write: a client that freezes in a transaction must not stop others."""
 
 
 class Connections:
@@ -40,10 +44,11 @@ class Connections:
         self._open: MutableSet[Any] = WeakSet()
 
     def engine(self, settings: Mapping[str, int], **pool: Any) -> Engine:
-        """Return a pool of connections; ``settings`` are those of each session, in seconds."""
+        """Return a pool of connections; ``settings`` are those of each transaction, in seconds."""
         options = {key: value for key, value in _NETWORK.items() if key not in self._url.query}
+        unprepared = {"prepare_threshold": None}  # A prepared statement belongs to one session.
         try:
-            engine = create_engine(self._url, connect_args=options, hide_parameters=True, **pool)
+            engine = create_engine(self._url, connect_args=options | unprepared, hide_parameters=True, **pool)
         except ImportError:
             raise ExplainedError(
                 "usage.extra",
@@ -57,9 +62,14 @@ class Connections:
             self._open.add(connection)
             with closed_on_refusal(connection), connection.cursor() as cursor:
                 _require_durable(cursor)
-                for setting, seconds in settings.items():
-                    cursor.execute(f"SET {setting} = {1000 * seconds}")
-                connection.commit()  # a rollback would undo the settings
+                connection.rollback()
+
+        @event.listens_for(engine, "begin")
+        def on_begin(connection: Connection) -> None:
+            if settings:
+                connection.exec_driver_sql(
+                    "; ".join(f"SET LOCAL {name} = {1000 * seconds}" for name, seconds in settings.items())
+                )
 
         return engine
 
@@ -73,7 +83,7 @@ class Connections:
 def _require_durable(cursor: Any) -> None:
     for name in _MUST_BE_ON:
         if cursor.execute(f"SHOW {name}").fetchone() == ("off",):
-            raise ExplainedError(
+            raise StorageFailedError(
                 "coordinator.storage_unsafe",
                 f"PostgreSQL has {name} = off: it could forget what it confirmed",
                 f"Set {name} = on in postgresql.conf, or for this user.",

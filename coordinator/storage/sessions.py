@@ -10,25 +10,37 @@ from coordinator.storage.postgresql import MAX_SILENCE_SECONDS
 from quorumseal.value import Value
 
 WRITER_LOCK: Final = int.from_bytes(b"writer")
-"""Held by the one coordinator that writes, as long as its session lasts."""
+"""Held by the one coordinator that writes, in a transaction that stays open (see ``writer_session``)."""
+SERVING_LOCK: Final = int.from_bytes(b"serving")
+"""Added in that transaction once the coordinator has loaded the log and serves.  ``doctor`` looks for it."""
+FOLLOWER_LOCK: Final = int.from_bytes(b"follows")
+"""Held by a standby's transaction that reads the head of the log."""
 TURN_LOCK: Final = int.from_bytes(b"quorums")
 """Held by each transaction that writes."""
 PROGRAM_NAME: Final = "quorumseal on "
 """A coordinator's name in PostgreSQL; its machine follows."""
-_WRITES: Final = f"""EXISTS (
+
+
+def _holds(lock: int) -> str:
+    """Return the SQL condition that a row of ``pg_stat_activity`` holds this advisory lock."""
+    return f"""EXISTS (
         SELECT FROM pg_locks WHERE pg_locks.pid = pg_stat_activity.pid AND locktype = 'advisory' AND granted
-        AND (classid, objid) = ({WRITER_LOCK >> 32}::oid, {WRITER_LOCK & 0xFFFFFFFF}::oid))"""
+        AND (classid, objid) = ({lock >> 32}::oid, {lock & 0xFFFFFFFF}::oid))"""
+
+
 _COORDINATORS: Final = f"""
-    SELECT substr(application_name, {len(PROGRAM_NAME) + 1}), {_WRITES}
+    SELECT substr(application_name, {len(PROGRAM_NAME) + 1}), {_holds(WRITER_LOCK)}
     FROM pg_stat_activity WHERE datname = current_database()
     AND starts_with(application_name, '{PROGRAM_NAME}')
     ORDER BY backend_start"""  # noqa: S608 - constants
+_SERVING: Final = f"""
+    SELECT FROM pg_stat_activity WHERE datname = current_database() AND {_holds(SERVING_LOCK)}"""
 _OTHERS: Final = f"""
     SELECT FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()
     AND starts_with(application_name, '{PROGRAM_NAME}')"""
 _END_SILENT_WRITER: Final = f"""
     SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-    WHERE datname = current_database() AND usename = current_user AND {_WRITES}
+    WHERE datname = current_database() AND usename = current_user AND {_holds(TURN_LOCK)}
     AND wait_event IN ('ClientRead', 'ClientWrite')
     AND state_change < clock_timestamp() - interval '{MAX_SILENCE_SECONDS} s'"""  # noqa: S608 - constants
 _LOCK_HOLDER: Final = f"""
@@ -47,6 +59,10 @@ class RunningCoordinator(Value, kw_only=False):
 
 def read_coordinators(connection: Connection) -> list[RunningCoordinator]:
     return [RunningCoordinator(*row) for row in connection.exec_driver_sql(_COORDINATORS)]
+
+
+def has_serving_coordinator(connection: Connection) -> bool:
+    return connection.exec_driver_sql(_SERVING).first() is not None
 
 
 def has_other_coordinator(connection: Connection) -> bool:

@@ -1,7 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The right to write the log, which one coordinator has at a time."""
+"""The right to write the log, which one coordinator has at a time.
+
+On PostgreSQL, each coordinator keeps one transaction open, and the writer holds an advisory lock in it.  A
+transaction is the one thing that a connection pooler never shares, so the lock also works with transaction
+pooling.  PostgreSQL frees the lock as soon as the process dies, or when it has been silent for too long.  The
+open transaction reads no table of the log and writes nothing, so it does not hold back ``VACUUM``.
+
+The log is written over a second connection.  Each transaction there first checks that the lock is still held
+on the same server (fencing), so a coordinator that has lost the lock cannot write, whatever it believes.
+"""
 
 import os
+import secrets
 import socket
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
@@ -9,25 +19,31 @@ from pathlib import Path
 from typing import Final
 
 from sqlalchemy import Connection, NullPool, event, func, select
-from sqlalchemy.engine import ExceptionContext
 
 from coordinator.process.clock import LogClock, elapsed_clock
 from coordinator.process.threads import Worker
 from coordinator.storage.engines import Engines
 from coordinator.storage.failures import StandbyError
-from coordinator.storage.postgresql import MAX_SILENCE_SECONDS, WRITE_TIMEOUTS, closed_on_refusal
+from coordinator.storage.postgresql import WRITE_TIMEOUTS
 from coordinator.storage.sessions import (
+    FOLLOWER_LOCK,
     PROGRAM_NAME,
+    SERVING_LOCK,
+    TURN_LOCK,
     WRITER_LOCK,
     end_silent_writer,
     has_other_coordinator,
     read_clock,
 )
 from coordinator.storage.sqlite import lock_file
-from quorumseal.cli.refusals import ExplainedError
 
 GIVE_UP_SECONDS: Final = 8
 """A writer that gets no answer for so long stops serving: callers then ask the next coordinator."""
+_LOCK_TIMEOUTS: Final = dict.fromkeys(
+    ("idle_in_transaction_session_timeout", "tcp_user_timeout"), GIVE_UP_SECONDS
+)
+"""The writer counts from its last query and PostgreSQL from the answer, so the writer gives up first."""
+_RENEW_SECONDS: Final = 1.0
 
 
 class FileSession:
@@ -49,6 +65,13 @@ class FileSession:
     def begin(self) -> AbstractContextManager[Connection]:
         return self._engines.writing()
 
+    def begin_as_standby(self) -> AbstractContextManager[Connection]:
+        """Nobody stands by, because ``try_lock`` succeeds or raises."""
+        return self._engines.writing()
+
+    def announce_serving(self) -> None:
+        """No other coordinator could ask."""
+
     def compare_with_others(self, *, has_key: bool) -> None:
         """A file has no clock of its own, and nobody stands by."""
 
@@ -62,74 +85,111 @@ class FileSession:
 
 
 class ServerSession:
-    """On PostgreSQL: one session holds the writer's lock, and all that the writer writes goes through it.
+    """On PostgreSQL: the writer's lock, and the connection for the writer's transactions.
 
-    PostgreSQL frees the lock when the session ends.  So a coordinator that lost the lock cannot write either:
-    no write has to check who the writer is, and no clock decides it.  One thread uses it, at least once a
-    second: PostgreSQL ends a silent session.
+    One thread uses it, at least once a second, because PostgreSQL ends a silent transaction.
     """
 
     def __init__(self, engines: Engines, clock: LogClock) -> None:
-        settings = WRITE_TIMEOUTS | {"idle_session_timeout": MAX_SILENCE_SECONDS}
         self._engines, self._clock = engines, clock
-        self._engine = engines.connections.engine(settings, poolclass=NullPool)
-        self._connection: Connection | None = None
-        self._has_locked = False
-        self._answered_at = elapsed_clock()
+        self._lock_engine = engines.connections.engine(
+            _LOCK_TIMEOUTS, poolclass=NullPool, isolation_level="READ COMMITTED"
+        )
+        self._work_engine = engines.connections.engine(WRITE_TIMEOUTS, pool_size=1, max_overflow=0)
+        self._lock_connection: Connection | None = None
+        self._token: int | None = None
+        """A random advisory lock that is held together with the writer's lock, and identifies its holder."""
+        self._renewed_at = elapsed_clock()
         self._watchdog = Worker("watchdog of the database", self._cut_if_silent)
-        event.listen(self._engine, "after_cursor_execute", self._record_answer)
-        event.listen(self._engine, "handle_error", self._record_error)
+        event.listen(self._work_engine, "before_cursor_execute", self._renew_if_due)
 
     @property
     def is_writer(self) -> bool:
         """Once it is False, another coordinator may have written."""
-        return self._has_locked and self._is_connected() and not self._is_silent()
+        return self._token is not None and not self._is_silent()
 
     def try_lock(self, *, has_key: bool) -> bool:
         """Become the writer, unless another coordinator writes, or stands by and is fitter."""
         if not self._watchdog.is_alive:
             self._watchdog.start()
         with self._engines.translating_errors():
-            if self._connection is None or self._has_locked or not self._is_connected():
+            if self._lock_connection is None or self._token is not None:
                 self.give_way()
-                self._record_answer()
-                self._connection = self._connect()
-            with self._connection.begin():
-                if not self._is_less_fit(self._connection, has_key=has_key):
-                    end_silent_writer(self._connection)
-                    locked = self._connection.scalar(select(func.pg_try_advisory_lock(WRITER_LOCK)))
-                    self._has_locked = bool(locked)
-        return self._has_locked
+                self._work_engine.dispose()  # Its connection may lead to a former primary.
+                self._renewed_at = elapsed_clock()
+                self._lock_connection = self._lock_engine.connect()
+            with self._renewing() as connection:
+                if not self._is_less_fit(connection, has_key=has_key):
+                    end_silent_writer(connection)
+                    if connection.scalar(select(func.pg_try_advisory_xact_lock(WRITER_LOCK))):
+                        token = secrets.randbits(63)
+                        connection.execute(select(func.pg_advisory_xact_lock(token)))
+                        self._token = token
+        return self._token is not None
 
     @contextmanager
     def begin(self) -> Iterator[Connection]:
-        if self._connection is None or not self.is_writer:
+        """Begin a transaction of the writer, or raise ``StandbyError`` if the lock is lost."""
+        if not self.is_writer:
             raise StandbyError
-        with self._connection.begin():
-            yield self._connection
+        with self._work_engine.begin() as connection:
+            # The check follows the wait for the turn, so no successor can write between it and the commit.
+            fence = select(func.pg_try_advisory_xact_lock(self._token))
+            if connection.scalar(fence.select_from(func.pg_advisory_xact_lock(TURN_LOCK))) is not False:
+                self.give_way()
+                raise StandbyError
+            yield connection
+
+    @contextmanager
+    def begin_as_standby(self) -> Iterator[Connection]:
+        with self._work_engine.begin() as connection:
+            # A commit that waits for a missing replica outlives its client.  Without this lock, a standby
+            # would add another such session every few seconds, until the server accepts no more connections.
+            connection.execute(select(func.pg_advisory_xact_lock(FOLLOWER_LOCK)))
+            yield connection
+
+    def announce_serving(self) -> None:
+        with self._engines.translating_errors(), self._renewing() as connection:
+            connection.execute(select(func.pg_advisory_xact_lock_shared(SERVING_LOCK)))
 
     def compare_with_others(self, *, has_key: bool) -> None:
         """Give way to a standby that is fitter."""
-        with self._engines.translating_errors(), self.begin() as connection:
+        with self._engines.translating_errors(), self._renewing() as connection:
             is_worse = self._is_less_fit(connection, has_key=has_key)
         if is_worse:
             self.give_way()
 
+    def give_way(self) -> None:
+        connection, self._lock_connection, self._token = self._lock_connection, None, None
+        if connection is not None:
+            connection.invalidate()  # Unlike a rollback, this neither fails nor waits if the server is gone.
+            connection.close()
+
     def close(self) -> None:
         self.give_way()
+        self._work_engine.dispose()
         self._watchdog.close()
 
-    def _connect(self) -> Connection:
-        """Open a session; refuse a pooler that lends one to two clients: it would lend the lock, too."""
-        connection = self._engine.connect()
-        with closed_on_refusal(connection), self._engine.connect() as another:
-            if _read_pid(connection) == _read_pid(another):
-                raise ExplainedError(
-                    "coordinator.storage_unsafe",
-                    "a pooler lends one session of the database to several clients",
-                    "Connect to PostgreSQL itself, or pool by session.",
-                )
-        return connection
+    @contextmanager
+    def _renewing(self) -> Iterator[Connection]:
+        """Use the open transaction, which keeps it alive.  Any error ends it, and with it the lock."""
+        if (connection := self._lock_connection) is None:
+            raise StandbyError
+        asked_at = elapsed_clock()
+        try:
+            # Otherwise, PostgreSQL would keep showing the sessions as they were when the transaction began.
+            connection.execute(select(func.pg_stat_clear_snapshot()))
+            yield connection
+        except BaseException:
+            self.give_way()
+            raise
+        self._renewed_at = asked_at
+
+    def _renew_if_due(self, *_: object) -> None:
+        """Keep the lock during a long transaction, for as long as its statements make progress."""
+        if self._lock_connection is not None and elapsed_clock() - self._renewed_at > _RENEW_SECONDS:
+            with self._renewing():
+                pass
 
     def _is_less_fit(self, connection: Connection, *, has_key: bool) -> bool:
         """Whether another coordinator is fit and this one is not: it lacks the log's key, or a right clock.
@@ -140,20 +200,12 @@ class ServerSession:
         is_fit = has_key and self._clock.is_near_database
         if connection.info.get(PROGRAM_NAME, False) != is_fit:
             name = f"{PROGRAM_NAME}{socket.gethostname()}"[:63] if is_fit else ""
-            connection.execute(select(func.set_config("application_name", name, False)))
+            connection.execute(select(func.set_config("application_name", name, True)))
             connection.info[PROGRAM_NAME] = is_fit
         return not is_fit and has_other_coordinator(connection)
 
-    def _record_answer(self, *_: object) -> None:
-        self._answered_at = elapsed_clock()
-
-    def _record_error(self, context: ExceptionContext) -> None:
-        """Count an error as an answer: another coordinator would get the same."""
-        if not context.is_disconnect:
-            self._record_answer()
-
     def _is_silent(self) -> bool:
-        return elapsed_clock() - self._answered_at > GIVE_UP_SECONDS
+        return elapsed_clock() - self._renewed_at > GIVE_UP_SECONDS
 
     def _cut_if_silent(self) -> float:
         """No thread waits for ever for a database that has frozen."""
@@ -161,20 +213,6 @@ class ServerSession:
             self._engines.connections.cut()
         return 0.5
 
-    def _is_connected(self) -> bool:
-        connection = self._connection
-        return connection is not None and not connection.invalidated
-
-    def give_way(self) -> None:
-        connection, self._connection, self._has_locked = self._connection, None, False
-        if connection is not None:
-            connection.close()
-
 
 def open_session(engines: Engines, clock: LogClock) -> FileSession | ServerSession:
     return ServerSession(engines, clock) if engines.file is None else FileSession(engines, engines.file)
-
-
-def _read_pid(connection: Connection) -> int:
-    with connection.begin():
-        return int(connection.execute(select(func.pg_backend_pid())).scalar_one())
