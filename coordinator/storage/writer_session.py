@@ -16,14 +16,14 @@ import socket
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from sqlalchemy import Connection, NullPool, event, func, select
 
 from coordinator.process.clock import LogClock, elapsed_clock
 from coordinator.process.threads import Worker
 from coordinator.storage.engines import Engines
-from coordinator.storage.failures import StandbyError
+from coordinator.storage.failures import CannotWriteError, StandbyError
 from coordinator.storage.postgresql import WRITE_TIMEOUTS
 from coordinator.storage.sessions import (
     FOLLOWER_LOCK,
@@ -101,6 +101,8 @@ class ServerSession:
         """A random advisory lock that is held together with the writer's lock, and identifies its holder."""
         self._renewed_at = elapsed_clock()
         self._watchdog = Worker("watchdog of the database", self._cut_if_silent)
+        self._warnings: list[str] = []
+        event.listen(self._work_engine, "connect", self._listen_for_warnings)
         event.listen(self._work_engine, "before_cursor_execute", self._renew_if_due)
 
     @property
@@ -132,7 +134,7 @@ class ServerSession:
         """Begin a transaction of the writer, or raise ``StandbyError`` if the lock is lost."""
         if not self.is_writer:
             raise StandbyError
-        with self._work_engine.begin() as connection:
+        with self._working() as connection:
             # The check follows the wait for the turn, so no successor can write between it and the commit.
             fence = select(func.pg_try_advisory_xact_lock(self._token))
             if connection.scalar(fence.select_from(func.pg_advisory_xact_lock(TURN_LOCK))) is not False:
@@ -142,7 +144,7 @@ class ServerSession:
 
     @contextmanager
     def begin_as_standby(self) -> Iterator[Connection]:
-        with self._work_engine.begin() as connection:
+        with self._working() as connection:
             # A commit that waits for a missing replica outlives its client.  Without this lock, a standby
             # would add another such session every few seconds, until the server accepts no more connections.
             connection.execute(select(func.pg_advisory_xact_lock(FOLLOWER_LOCK)))
@@ -169,6 +171,23 @@ class ServerSession:
         self.give_way()
         self._work_engine.dispose()
         self._watchdog.close()
+
+    @contextmanager
+    def _working(self) -> Iterator[Connection]:
+        """Run one transaction on the second connection, and fail unless its commit was fully confirmed."""
+        with self._work_engine.begin() as connection:
+            yield connection
+            self._warnings.clear()
+        # If someone cancels a commit's wait for the replica, PostgreSQL only warns, and reports success.
+        if self._warnings:
+            raise CannotWriteError(self._warnings[0], "Check that a synchronous replica is connected.")
+
+    def _listen_for_warnings(self, driver_connection: Any, _: object) -> None:
+        def record(notice: Any) -> None:
+            if notice.severity_nonlocalized == "WARNING":
+                self._warnings.append(notice.message_primary)
+
+        driver_connection.add_notice_handler(record)
 
     @contextmanager
     def _renewing(self) -> Iterator[Connection]:

@@ -155,18 +155,19 @@ def running_cluster() -> Iterator[Cluster]:
 
 
 @contextmanager
-def running_pooler(program: str, server_port: int) -> Iterator[int]:
-    """Yield the port of a PgBouncer that gives each transaction the next of several sessions."""
+def running_pooler(server_port: int, mode: str = "transaction") -> Iterator[int]:
+    """Yield the port of a PgBouncer that rotates among its sessions (round robin)."""
+    program = shutil.which("pgbouncer") or pytest.skip("connection pooling, for want of pgbouncer")
     port = free_port()
     with server_folder() as folder:
-        # The program may be in a folder that only root can enter, so it starts as root and changes its user.
         (folder / "users").write_text('"quorumseal" ""\n')
         (folder / "pgbouncer.ini").write_text(
             f"[databases]\n* = host=127.0.0.1 port={server_port}\n"
             f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\n"
             "auth_type = trust\nauth_file = users\nserver_login_retry = 1\n"
-            "pool_mode = transaction\nserver_round_robin = 1\ndefault_pool_size = 30\n"
+            f"pool_mode = {mode}\nserver_round_robin = 1\ndefault_pool_size = 30\n"
         )
+        # The program may be in a folder that only root can enter, so it starts as root and changes its user.
         user = ["--user=postgres"] if AS_SERVER_USER else []
         with subprocess.Popen([program, "--quiet", *user, "pgbouncer.ini"], cwd=folder) as pooler:
             try:

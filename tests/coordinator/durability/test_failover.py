@@ -1,9 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 """A real PostgreSQL failover needs no witness if it is lossless, and never leads to a second history."""
 
-import shutil
 from collections.abc import Iterator
-from contextlib import ExitStack, closing
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 
 import psycopg
@@ -11,6 +10,7 @@ import pytest
 from sqlalchemy import make_url
 
 from coordinator.log.rewind_detector import find_rewind
+from coordinator.process.clock import LogClock
 from coordinator.server.coordinator import running
 from coordinator.storage.sessions import WRITER_LOCK
 from coordinator.storage.storage import Storage
@@ -117,6 +117,10 @@ def test_a_running_coordinator_detects_a_point_in_time_recovery(
     wait_until_it_serves(replicated.writer)
     with refuses("log.rewound", "it has 2 entries, and .* knows of 8"):
         replicated.ask(version="2.0")
+    # The next coordinator has no mark and no memory, so it can only know of the loss from the database.
+    replicated.restart(has_mark=False)
+    with refuses("log.rewound", "a coordinator knows of 8"):
+        replicated.ask(version="2.0")
 
 
 def test_a_coordinator_that_starts_after_a_point_in_time_recovery_waits_despite_its_restored_mark(
@@ -147,6 +151,19 @@ def test_a_log_is_served_only_after_a_write_has_reached_the_replica(
     wait_until_it_serves(writer)
 
 
+def test_a_commit_whose_wait_for_the_replica_is_canceled_is_not_acknowledged(
+    cluster: Cluster, replicated: Desk
+) -> None:
+    cluster.replicate_synchronously()
+    cluster.stop_replica()
+    answer = replicated.writer.run(lambda batch: batch.transaction.put_paper("note", "alice", b"text"))
+    cancel = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+    eventually(lambda: cluster.query(cancel))
+    with refuses("coordinator.cannot_write", "synchronous replication"):
+        answer.result()
+    cluster.add_replica()
+
+
 @on_postgresql
 def test_a_database_at_another_host_name_waits_for_its_witnesses(desk: Desk) -> None:
     with closing(Storage(desk.database.replace("127.0.0.1", "localhost"), "acme")) as renamed:
@@ -170,28 +187,60 @@ def test_a_writer_whose_lock_is_gone_cannot_write_before_it_notices(
         desk.ask(version="2.0")
 
 
-def test_only_one_coordinator_serves_behind_a_pooler_that_rotates_its_sessions(
-    postgresql_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    program = shutil.which("pgbouncer") or pytest.skip("connection pooling, for want of pgbouncer")
-    monkeypatch.setattr("coordinator.writer.writer._TICK_SECONDS", 0.05)
-    direct = make_url(postgresql_url)
-    with running_pooler(program, direct.port or 5432) as port, ExitStack() as stack:
+@contextmanager
+def behind_pooler(database: str, mode: str) -> Iterator[str]:
+    """Yield the database's address behind a pooler that already has several sessions."""
+    direct = make_url(database)
+    with running_pooler(direct.port or 5432, mode) as port:
         pooled = str(direct.set(port=port))
-        with ExitStack() as clients:  # These open the sessions among which the pooler then rotates.
+        with ExitStack() as clients:
             for _ in range(3):
                 clients.enter_context(psycopg.connect(pooled)).execute("SELECT 1")
+        yield pooled
+
+
+@contextmanager
+def running_writers(database: str, count: int) -> Iterator[list[Writer]]:
+    with ExitStack() as stack:
+        writers = []
+        for _ in range(count):
+            storage = stack.enter_context(closing(Storage(database, "acme", create=True)))
+            writers.append(stack.enter_context(closing(Writer(storage, list, clock=LogClock()))))
+            writers[-1].start()
+        yield writers
+
+
+def test_only_one_coordinator_serves_behind_a_transaction_pooler(postgresql_url: str) -> None:
+    with behind_pooler(postgresql_url, "transaction") as pooled, running_writers(pooled, 6) as writers:
+        assert [writer.is_serving for writer in writers] == [True] + [False] * 5
+
+
+def test_a_standby_takes_over_and_releases_behind_a_transaction_pooler(
+    postgresql_url: str, tmp_path: Path
+) -> None:
+    with behind_pooler(postgresql_url, "transaction") as pooled, ExitStack() as stack:
         desk = Desk(pooled, tmp_path)
         stack.callback(desk.stop)
-        standbys = [desk.start(has_mark=False) for _ in range(3)]
-        for number in range(5):
-            assert [standby.is_serving for standby in standbys] == [False] * 3
-            desk.release(f"{number}.1")
+        standby = desk.start(has_mark=False)
+        desk.release()
         desk.writer.close()
-        desk.writer = eventually(lambda: next((standby for standby in standbys if standby.is_serving), None))
-        desk.release("9.0")
-        assert sum(standby.is_serving for standby in standbys) == 1
+        wait_until_it_serves(standby)
+        desk.writer = standby
+        desk.release("2.0")
         desk.check_stored()
+
+
+def test_no_coordinator_exits_when_its_sessions_end_behind_a_pooler(postgresql_url: str) -> None:
+    """A switchover ends all sessions.  Behind a pooler, the driver can report that as an internal error."""
+    with behind_pooler(postgresql_url, "session") as pooled, running_writers(pooled, 2) as (writer, standby):
+        with psycopg.connect(postgresql_url, autocommit=True) as admin:
+            admin.execute(
+                "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity"
+                " WHERE datname = current_database() AND pid <> pg_backend_pid()"
+            )
+        writer.close()
+        wait_until_it_serves(standby)
+        assert writer.failure is None
 
 
 def test_doctor_fails_while_no_coordinator_serves(postgresql_url: str) -> None:

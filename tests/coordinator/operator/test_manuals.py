@@ -76,7 +76,9 @@ def test_a_log_moves_to_postgresql_where_a_copy_of_the_folder_stands_by(
     settings.write_text(settings.read_text().replace(f'listen = "{first}"', f'listen = "{second}"'))
     serving = team.serve()
     team.serve("standby")
-    assert "It stands by" in team.run("standby", "doctor").text
+    shown = team.run("standby", "doctor", ends=3).text
+    assert "It stands by" in shown
+    assert "these witnesses have not answered: alice and bob" in shown
     serving.kill()
     team.run("bob", "list")  # a database that has moved waits for its witnesses
     team.release("1.0", approvers="bob")
