@@ -14,9 +14,9 @@ def expect(what: str, holds: bool) -> None:
     print(f"ok  {what}", flush=True)
 
 
-def wait_until(what: str, holds: Callable[[], object]) -> None:
+def wait_until(what: str, holds: Callable[[], object], *, pause: float = 0.02) -> None:
     end = time.monotonic() + _MAX_WAIT_SECONDS
     while not holds():
         if time.monotonic() > end:
             raise SystemExit(f"FAILED: waited in vain until {what}")
-        time.sleep(0.02)
+        time.sleep(pause)

@@ -8,8 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from scripts.measurements import reading
+from scripts.measurements import failover, reading
 from scripts.measurements.reading_releases import Edit
+from tests.stage.documents import sign
+from tests.stage.office import Office
 
 ROOT = Path(__file__).resolve().parents[1]
 MEASUREMENTS = {  # its options, the programs that it needs, and words of its last line
@@ -18,6 +20,7 @@ MEASUREMENTS = {  # its options, the programs that it needs, and words of its la
     "clouds": ("--help", "", "already"),  # a whole run needs the clouds' libraries
     "compare": ("--smallest", "gzip", "(aim 128)"),
     "diffs": ("--only debug", "npm diff", "1 of 1 pairs agree"),
+    "failover": ("--help", "", "PgBouncer"),  # A whole run needs Patroni, and takes minutes.
     "jobs": ("--help", "", "registry."),  # a whole run needs the registry
     "older": ("--help", "", "exit"),  # a whole run needs the history
     "reading": ("--help", "", "answers.txt"),  # a whole run needs the registries
@@ -48,6 +51,18 @@ def test_a_measurement_runs_to_its_last_figure(name: str) -> None:
         if shutil.which(program) is None:
             pytest.skip(f"the measurement {name}, for want of {program}")
     assert last in output_of(f"scripts.measurements.{name} {options}").splitlines()[-1]
+
+
+def test_the_failover_script_notices_a_lost_statement_and_a_second_history() -> None:
+    offices = [Office(), Office()]
+    asked = [office.ask(version=version) for office, version in zip(offices, ("1.0", "2.0"), strict=True)]
+    statements = [sign(request, "rita") for request in asked]
+    checkpoints = [office.state.checkpoint for office in offices]
+    log = [logged.entry.data for logged in offices[0].store.entries]
+    assert [failover.count_lost_or_doubled([statement], log) for statement in statements] == [0, 1]
+    assert failover.count_lost_or_doubled(statements[:1], log + log) == 1
+    assert [failover.count_contradicting([checkpoint], log) for checkpoint in checkpoints] == [0, 1]
+    assert failover.count_contradicting(checkpoints[:1], log[:-1]) == 1
 
 
 def test_no_measurement_is_left_out() -> None:
