@@ -10,6 +10,7 @@ from quorumseal.governance.changes import Wishes, draft_change
 from quorumseal.governance.checks import check_change, check_since
 from quorumseal.governance.founding import draft_log_change
 from quorumseal.governance.memory import recall
+from quorumseal.governance.mistakes import PolicyError
 from quorumseal.governance.plan import plan_of
 from quorumseal.governance.review import ProposalReview, review_change
 from quorumseal.governance.words import fingerprint
@@ -232,3 +233,12 @@ def test_the_review_warns_of_a_commit_that_can_get_no_bundle_after_the_change() 
     assert review_change(new_key, office.memory, at=office.now).warnings == (
         "These still need a witness, and can get no bundle after this change: widget@1.0",
     )
+
+
+def test_a_draft_that_would_revoke_the_whole_blocked_root_suggests_unblocking() -> None:
+    office = GovernedOffice()
+    for member in "alice", "bob", "carol":
+        office.block(member, "dan rita")
+    with pytest.raises(PolicyError) as refused:
+        office.wish()
+    assert "policy edit --unblock NAME" in refused.value.next_step

@@ -54,7 +54,9 @@ class Reader:
                 self._release(line)
             else:
                 shown = self.workshop.run(
-                    self._variables + line + _MORE.get(" ".join(line.split()[:2]), "")
+                    self._variables
+                    + line
+                    + ("" if "policy show" in line else _MORE.get(" ".join(line.split()[:2]), ""))
                 ).out
                 if "release-key create" in line:
                     self._hand_out(shown)
@@ -99,9 +101,9 @@ def reading(programs: str) -> Iterator[Reader]:
         yield Reader(workshop, team.found())
 
 
-def test_a_newcomer_gets_a_signed_exe_out_of_an_approved_release_in_six_commands() -> None:
+def test_a_newcomer_gets_a_signed_exe_out_of_an_approved_release_in_seven_commands() -> None:
     signing, checking = commands_of("windows.md")
-    assert len(signing) == 6
+    assert len(signing) == 7
     with reading("osslsigncode openssl") as alice:
         (alice.folder / "dist/widget.exe").write_bytes(windows_program())
         alice.type("quorumseal start widget@1.0 dist", *signing, *checking)

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from quorumseal.governance.drafts import usual_expiry
 from quorumseal.governance.review import review_change
 from quorumseal.kernel.documents import read_file, read_payload, write_payload
 from quorumseal.kernel.entries import Outcome, heads_of
@@ -17,14 +18,17 @@ from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.status import Status, StatusFile
 from quorumseal.keys.sources import unlock_key
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
+from quorumseal.refusal import Refusal
 from quorumseal.value import replace
+from quorumseal.wire.link import LogPage
 from signer_agent.organisation.join_command import _has_signed_new_log
 from signer_agent.organisation.proposals import read_memory, report_proposal
+from tests.governance.acme import first_proposal
 from tests.stage import documents
 from tests.stage.agents import code_of, open_laptops
 from tests.stage.keys import key
 from tests.stage.log import WrittenLog
-from tests.stage.office import POLICY, witnessed_log
+from tests.stage.office import TERMS
 from tests.stage.team import Team
 
 pytestmark = pytest.mark.slow
@@ -151,7 +155,6 @@ def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(te
     team.run("bob", f"policy sign {name} --yes")
     team.publish("--status")
     warned = team.verify("1.0")
-    assert (warned.exit, "pins a retired root" in warned.text) == (0, True)
     forge_release(old_status, retired, consumer)
     assert team.verify("6.6").exit == 0, "the forgery works against the founding root"
 
@@ -166,6 +169,7 @@ def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(te
     team.publish("--status")
     verified = team.verify("1.0")
     assert (verified.exit, "retired root" in verified.text) == (0, False)
+    assert (warned.exit, "pins a retired root" in warned.text) == (0, True)
     team.stop()
     assert team.run("alice", "policy show --trust", ends=None).out == ""
 
@@ -201,10 +205,32 @@ def test_the_last_signer_fails_if_the_coordinator_withholds_the_policy(tmp_path:
         assert code_of(report) is None
 
 
-def test_join_with_yes_signs_no_new_log_that_also_changes_the_policy(tmp_path: Path) -> None:
+@pytest.mark.parametrize(("removed", "expected"), [("bob", None), ("dan", "proposal.not_adopted")])
+def test_being_shut_out_suggests_an_adoption_only_to_the_member_whom_the_policy_removes(
+    tmp_path: Path, removed: str, expected: str | None
+) -> None:
+    def shut_out(_: LogPage) -> LogPage:
+        raise Refusal("caller.unknown")
+
     with open_laptops(tmp_path) as laptops:
-        agent, log = laptops.synced("alice"), witnessed_log(origin="log.acme.example/2")
-        laptops.link.proposals = [laptops.office.propose("carol", log=log, signers=POLICY.signers[:-1])]
+        agent = laptops.synced("bob")
+        agents = tuple(listed for listed in TERMS.agents if listed.name != removed)
+        proposal = laptops.office.propose("alice bob", notes=replace(TERMS, agents=agents).to_json())
+        review = review_change(proposal, read_memory(agent), at=laptops.office.now)
+        laptops.link.change_page = shut_out
+        report = partial(report_proposal, agent, proposal, review, agent.state, since=None, as_json=False)
+        assert code_of(report) == expected
+
+
+def test_join_with_yes_signs_no_new_log_that_also_changes_the_policy(tmp_path: Path) -> None:
+    first = first_proposal()
+    founded = {name: getattr(first.policy, name) for name in ("signers", "rules", "log", "notes")}
+    with open_laptops(
+        tmp_path, root=first.root, expires=usual_expiry(datetime.now(UTC)), **founded
+    ) as laptops:
+        agent, log = laptops.synced("alice"), replace(first.policy.log, origin="acme/2")
+        no_veto = tuple(replace(rule, veto=frozenset()) for rule in first.policy.rules)
+        laptops.link.proposals = [laptops.office.propose("carol", log=log, rules=no_veto)]
         arguments = Namespace(code=None, yes=True, json=True)
         assert code_of(lambda: _has_signed_new_log(agent, arguments)) == "proposal.unnamed"
         assert len(laptops.link.proposals) == 1
