@@ -72,6 +72,7 @@ AMBIGUOUS = {
     "a mode in an extra field": ("w.zip", with_member(extra=extra_field(0x756E, bytes(14)))),
     "a file with the type of a folder": ("w.zip", with_member(mode=0o40755)),
     "a .data folder that only pip installs": ("w.whl", with_member("w-2.data/purelib/w/b.py")),
+    "a .data folder inside another": ("w.whl", with_member("w-1.data/platlib/w-1.data/purelib/w/b.py")),
     "a file outside npm's folder": ("w.tgz", tgz(PACKAGE_JSON, entry("strict.js", CHECK))),
     "a file in a second folder": ("w.tgz", tgz(PACKAGE_JSON, entry("other/strict.js", CHECK))),
     "a file that is also a folder": ("w.tgz", tgz(entry("p/a.js"), entry("p/a.js/b"))),

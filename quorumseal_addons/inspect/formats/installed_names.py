@@ -43,14 +43,17 @@ def check_npm_layout(files: Collection[str], top_folder: str) -> None:
         )
 
 
-def check_wheel_layout(files: Iterable[str]) -> None:
+def check_wheel_layout(files: Collection[str]) -> None:
     """Refuse a wheel with a ``.dist-info`` or ``.data`` folder other than its own.
 
-    pip installs from any folder whose name ends in ``.data``, and uv only from the wheel's own.
+    pip installs from any folder whose name ends in ``.data``, and uv only from the wheel's own.  Such a
+    folder inside ``purelib`` or ``platlib`` would be merged with the wheel's own during the installation.
     """
     folders = {match[0] for match in map(_WHEEL_FOLDER.match, files) if match}
     stems = {folder.rpartition(".")[0] for folder in folders}
-    if len(stems) > 1 or any(f"{stem}.dist-info" not in folders for stem in stems):
+    libraries = filter(None, map(_WHEEL_LIBRARY.fullmatch, files))
+    is_nested = any(_WHEEL_FOLDER.match(library[1]) for library in libraries)
+    if is_nested or len(stems) > 1 or any(f"{stem}.dist-info" not in folders for stem in stems):
         raise AmbiguousArchiveError("it has a .data or .dist-info folder that does not belong to the wheel")
 
 
