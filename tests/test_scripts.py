@@ -21,6 +21,7 @@ MEASUREMENTS = {  # its options, the programs that it needs, and words of its la
     "compare": ("--smallest", "gzip", "(aim 128)"),
     "diffs": ("--only debug", "npm diff", "1 of 1 pairs agree"),
     "failover": ("--help", "", "PgBouncer"),  # A whole run needs Patroni, and takes minutes.
+    "false_alarms": ("--only debug", "npm", "1 of 1 pairs have no alarm"),
     "jobs": ("--help", "", "registry."),  # a whole run needs the registry
     "older": ("--help", "", "exit"),  # a whole run needs the history
     "reading": ("--help", "", "answers.txt"),  # a whole run needs the registries

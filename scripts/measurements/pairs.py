@@ -47,6 +47,13 @@ deb apache2 2.4.68-1~deb12u1 2.4.72-1~deb12u1
 deb systemd 252.38-1~deb12u1 252.39-1~deb12u2
 deb libpython3.11-stdlib 3.11.2-6+deb12u8 3.11.2-6+deb12u9
 """
+_JAR_PAIRS = """
+jar com.google.code.gson:gson 2.13.0 2.13.1
+jar com.google.guava:guava 33.4.7-jre 33.4.8-jre
+jar org.apache.commons:commons-lang3 3.16.0 3.17.0
+jar com.fasterxml.jackson.core:jackson-databind 2.18.2 2.18.3
+jar org.junit.jupiter:junit-jupiter-api 5.11.3 5.11.4
+"""
 
 
 class Pair(Value):
@@ -58,11 +65,17 @@ class Pair(Value):
     """Of "old" and "new"."""
 
 
-PAIRS = [
-    Pair(kind=kind, name=name, versions={"old": old, "new": new})
-    for kind, name, old, new in map(str.split, _PAIRS.strip().splitlines())
-]
+def _read_pairs(table: str) -> list[Pair]:
+    return [
+        Pair(kind=kind, name=name, versions={"old": old, "new": new})
+        for kind, name, old, new in map(str.split, table.strip().splitlines())
+    ]
+
+
+PAIRS = _read_pairs(_PAIRS)
 """The first four are one of each kind."""
+JAR_PAIRS = _read_pairs(_JAR_PAIRS)
+"""These are listed separately, because a jar is used as it is and ``install`` does not apply to it."""
 
 
 def fetch_package(kind: str, name: str, version: str, folder: Path) -> Path | None:
@@ -72,6 +85,15 @@ def fetch_package(kind: str, name: str, version: str, folder: Path) -> Path | No
         "npm": ["npm", "pack", "--silent", "--ignore-scripts", f"{name}@{version}"],
         "wheel": [*_PIP, "download", "--no-deps", "--only-binary", name, f"{name}=={version}"],
         "sdist": [*_PIP, "download", "--no-deps", "--no-binary", name, f"{name}=={version}"],
+        "jar": [
+            "mvn",
+            "-q",
+            "-B",
+            "-Djansi.noreset=true",
+            "dependency:copy",
+            f"-Dartifact={name}:{version}",
+            f"-DoutputDirectory={folder}",
+        ],
         "deb": ["apt-get", "download", "-qq", f"{name}={version}"],
     }[kind]
     if not any(folder.iterdir()):
