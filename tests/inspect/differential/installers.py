@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs the real installers, offline and into temporary folders.
+
+Each function installs a list of archives, each in a folder of its own.  It returns for each archive the
+folder with the installed files, or None if the installer reported an error.
+"""
+
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Callable, Sequence
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from threading import Thread
+
+Install = Callable[[Sequence[Path]], list[Path | None]]
+
+_MAX_SECONDS = 600
+_PIP_BATCH = """
+import os, sys
+from pip._internal.cli.main import main
+import pip._internal.commands.install
+for archive in sys.argv[1:]:
+    folder = os.path.dirname(archive)
+    if not os.fork():
+        os.environ["UNPACKED"] = folder + "/unpacked"
+        options = "--quiet --no-index --no-deps --no-compile --no-build-isolation --no-cache-dir".split()
+        os._exit(main(["install", *options, "--target", folder + "/target", archive]))
+    if os.wait()[1] == 0:
+        open(folder + "/succeeded", "w").close()
+"""
+"""Imports pip once, which is most of its cost, and forks it for each archive."""
+
+
+def _run(*command: str | Path, folder: Path, input_: bytes = b"") -> bool:
+    environment = {
+        "PATH": f"{os.environ['PATH']}:/usr/sbin:/sbin",
+        "HOME": str(folder.parent),
+        "UNPACKED": str(folder / "unpacked"),
+        "PYTHONDONTWRITEBYTECODE": "1",
+        "LC_ALL": "C.UTF-8",
+    }
+    done = subprocess.run(
+        command,
+        cwd=folder,
+        env=environment,
+        input=input_,
+        capture_output=True,
+        check=False,
+        timeout=_MAX_SECONDS,
+        umask=0o022,
+    )
+    return done.returncode == 0
+
+
+def _find_python_files(archive: Path) -> Path:
+    return archive.with_name("target" if archive.suffix == ".whl" else "unpacked")
+
+
+def install_with_pip(archives: Sequence[Path]) -> list[Path | None]:
+    _run(sys.executable, "-c", _PIP_BATCH, *archives, folder=archives[0].parent)
+    return [_find_python_files(path) if path.with_name("succeeded").exists() else None for path in archives]
+
+
+def _install_one_with_uv(archive: Path, source: str) -> Path | None:
+    options = ["--no-config", "--no-index", "--no-deps", "--no-build-isolation", "--cache-dir", "cache"]
+    command = ("uv", "pip", "install", *options, "--python", sys.executable, "--target", "target", source)
+    return _find_python_files(archive) if _run(*command, folder=archive.parent) else None
+
+
+def install_with_uv(archives: Sequence[Path]) -> list[Path | None]:
+    return [_install_one_with_uv(archive, str(archive)) for archive in archives]
+
+
+class _QuietHandler(SimpleHTTPRequestHandler):
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+def download_with_uv(archives: Sequence[Path]) -> list[Path | None]:
+    """uv unpacks a download with a streaming reader, and a local wheel with a directory reader."""
+    root = archives[0].parents[1]
+    with ThreadingHTTPServer(("127.0.0.1", 0), partial(_QuietHandler, directory=str(root))) as server:
+        thread = Thread(target=server.serve_forever, args=(0.05,))
+        thread.start()
+        try:
+            address = f"http://127.0.0.1:{server.server_port}"
+            return [_install_one_with_uv(path, f"{address}/{path.relative_to(root)}") for path in archives]
+        finally:
+            server.shutdown()
+            thread.join()
+
+
+def install_with_npm(archives: Sequence[Path]) -> list[Path | None]:
+    """Install all archives as optional dependencies, and split the batch if npm gives up on all of them."""
+    project = archives[0].with_name(f"project-{len(archives)}")
+    project.mkdir()
+    needed = {f"case-{number}": f"file:{archive}" for number, archive in enumerate(archives)}
+    (project / "package.json").write_text(json.dumps({"optionalDependencies": needed}))
+    options = ["--offline", "--ignore-scripts", "--no-audit", "--no-update-notifier"]
+    if _run("npm", "install", *options, folder=project):
+        return [folder if (folder := project / "node_modules" / name).exists() else None for name in needed]
+    half = len(archives) // 2
+    return [*install_with_npm(archives[:half]), *install_with_npm(archives[half:])] if half else [None]
+
+
+def install_with_dpkg(archives: Sequence[Path]) -> list[Path | None]:
+    installed = list[Path | None]()
+    for archive in archives:
+        root = archive.with_name("root")
+        for folder in ("info", "updates"):
+            (root / "var/lib/dpkg" / folder).mkdir(parents=True)
+        (root / "var/lib/dpkg/status").touch()
+        options = [f"--root={root}", "--log=log", "--force-not-root,bad-path,unsafe-io"]
+        installed.append(
+            root if _run("dpkg", *options, "--install", archive, folder=archive.parent) else None
+        )
+    return installed
+
+
+def extract_with_jar(archives: Sequence[Path], *, streaming: bool) -> list[Path | None]:
+    """``jar`` reads its standard input with ``ZipInputStream``, and a named file with ``ZipFile``."""
+    installed = list[Path | None]()
+    for archive in archives:
+        target = archive.with_name("target")
+        target.mkdir()
+        command = ("jar", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-J-XX:-UsePerfData")
+        if streaming:
+            succeeded = _run(*command, "x", folder=target, input_=archive.read_bytes())
+        else:
+            succeeded = _run(*command, "xf", archive, folder=target)
+        installed.append(target if succeeded else None)
+    return installed
