@@ -42,6 +42,7 @@ class ShownFile(TypedDict):
     change: str
     unread: str | None
     is_whole: bool
+    has_new_contents: bool
     hunks: list[list[ShownLine]]
 
 
@@ -101,7 +102,12 @@ def _run_compare(packages: list[Path]) -> dict[str, ShownFile]:
     words = [str(Path(sys.executable).with_name("quorumseal")), "compare", *map(str, packages)]
     ended = subprocess.run([*words, "--diff", "--json"], stdout=subprocess.PIPE, check=False)  # 3: an alarm
     files: list[ShownFile] = json.loads(ended.stdout)["diff"]["files"]
-    return {_DATA_OF_WHEEL.sub("", each["name"]): each for each in files}
+    # diff compares neither modes nor folders.
+    return {
+        _DATA_OF_WHEEL.sub("", file["name"]): file
+        for file in files
+        if file["has_new_contents"] or (file["change"] == "removed" and not file["name"].endswith("/"))
+    }
 
 
 def _run_diff(folder: Path) -> Iterator[tuple[str, str]]:
