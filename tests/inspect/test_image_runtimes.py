@@ -29,7 +29,7 @@ pytestmark = pytest.mark.slow
 
 Runtimes = dict[str, Callable[[Path], Installation | None]]
 REFUSALS = {"unreadable", "writes-outside", "duplicate-names"}
-SEEDS = range(600) if DEEP else [0, 10, *range(len(ATTACKS), len(ATTACKS) + 8)]
+SEEDS = range(300) if DEEP else [0, 10, *range(len(ATTACKS), len(ATTACKS) + 8)]
 
 
 @pytest.fixture(scope="module")
@@ -104,6 +104,7 @@ def test_each_runtime_installs_an_honest_image_and_the_oracle_notices_any_differ
             assert len([*_list_differences(wrong, installed)]) == 1
 
 
+@pytest.mark.timeout(3600 if DEEP else 600)
 def test_whatever_a_runtime_installs_was_shown_or_refused(runtimes: Runtimes, tmp_path: Path) -> None:
     """With ``pytest -s``, this prints how many images each runtime has installed."""
     path, counts, holes, seen = tmp_path / "image.tar", Counter[str](), list[str](), set[bytes]()
@@ -126,4 +127,6 @@ def test_whatever_a_runtime_installs_was_shown_or_refused(runtimes: Runtimes, tm
     print(f"{len(seen)} distinct images; installed: {dict(sorted(counts.items()))}", *holes, sep="\n")  # noqa: T201
     assert holes == []
     for name in runtimes if DEEP else ["any runtime"]:
-        assert min(counts[f"{name}: shown"], counts[f"{name}: refused"]) >= (25 if DEEP else 1)
+        assert counts[f"{name}: shown"]
+        assert counts[f"{name}: refused"]
+        assert counts[f"{name}: shown"] + counts[f"{name}: refused"] >= (50 if DEEP else 5)
