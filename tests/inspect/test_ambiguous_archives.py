@@ -66,6 +66,7 @@ AMBIGUOUS = {
         "w.jar",
         with_member(data=b"", descriptor="wide", has_zip64_sizes=True),
     ),
+    "a program in front, at which a streaming reader stops": ("w.jar", b"#!/bin/sh\n" + with_member()),
     "a class that Java does not find": ("w.jar", with_member("w/./B.class")),
     "a name that Python cuts short": ("w.whl", with_member("w/b.py\0.txt")),
     "a name in an undeclared encoding": ("w.whl", with_member("w/é.py", flags=0)),
