@@ -57,6 +57,31 @@ def test_correcting_an_old_theft_spares_the_retired_keys_of_the_replacement_lapt
     assert good_until(office, revoke=fingerprints("carol")).keys() == key_ids("carol carol/witness")
 
 
+def test_correcting_since_also_corrects_the_earlier_keys_that_were_revoked_with_the_stolen_key() -> None:
+    office = GovernedOffice()
+    office.release("1.0")
+    theft = office.now + HOUR
+    office.wait(DAY)
+    office.release("1.1")
+    office.grant(ROTATION)
+    office.wait(DAY)
+    office.grant(revoke=fingerprints("carol/2"), since=office.now)
+    assert review(office, theft, revoke=fingerprints("carol/2")).void == ("widget@1.1",)
+
+
+def test_unblocking_by_name_revokes_a_key_that_its_owner_reported_stolen() -> None:
+    office = GovernedOffice()
+    office.grant(SPARE)
+    office.block("carol", "carol alice", keys=key_ids("carol/spare"))
+    assert "by name" in refusal_of(lambda: office.wish(unblock=names("carol")))
+    assert unblocks_of(office.wish(unblock=fingerprints("carol/spare")).policy) == key_ids("carol/spare")
+
+    office.block("carol", "dan rita")
+    policy = office.wish(unblock=names("carol")).policy
+    assert unblocks_of(policy) == key_ids("carol carol/witness")
+    assert {revoked.id for revoked in policy.revoked_keys} == key_ids("carol/spare")
+
+
 def test_a_second_theft_leaves_the_first_revocation_alone() -> None:
     office = GovernedOffice()
     office.release("1.0")

@@ -172,6 +172,27 @@ def test_a_blocked_key_still_counts_for_the_root() -> None:
     assert attempt(office, office.adopt, proposal) == OK
 
 
+@pytest.mark.parametrize(
+    ("resolution", "expected"),
+    [
+        ({}, "proposal.unsigned"),
+        ({"revoked_keys": revoked_keys("carol")}, OK),
+        ({"notes": replace(TERMS, unblocks=frozenset({key("carol").id})).to_json()}, OK),
+    ],
+    ids=["ignored", "revoked", "unblocked"],
+)
+def test_a_blocked_key_cannot_complete_its_own_rotation_while_the_block_is_ignored(
+    resolution: dict[str, Any], expected: str
+) -> None:
+    """Alice signed a rotation that a thief had proposed, and the stolen key was blocked afterward."""
+    office = Office()
+    root = replace(ROOT, signers=tuple(signer(label, "root") for label in ("alice", "bob", "carol/2")))
+    signers = tuple(signer("carol/2", "security") if old.name == "carol" else old for old in POLICY.signers)
+    rotation = office.propose("alice carol carol/2", root, signers=signers, **resolution)
+    office.block("carol", "dan rita")
+    assert attempt(office, office.adopt, rotation) == expected
+
+
 def test_a_block_ends_only_with_a_policy_that_unblocks_the_key() -> None:
     office = Office()
     office.block("carol", "dan rita")
