@@ -12,6 +12,8 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.history import Logged, MemoryStore
 from quorumseal.rules.notes import Reminder
 from quorumseal.rules.step import Step, has_arrived, next_change
+from quorumseal.rules.witnessing import Witnessing
+from quorumseal.value import replace
 from tests.kernel.answers import TICK, answer
 from tests.stage.documents import DAY, HOUR, MINUTE, START, approval, sign
 from tests.stage.office import ROLES, Office, witnessed_log
@@ -114,3 +116,9 @@ def test_an_approval_short_of_the_quorum_is_neither_counted_nor_looked_up(
         "released",
         "revocations",
     ]  # the same for all its approvals, so a store has them at hand
+
+
+def test_a_status_is_due_at_once_in_a_log_that_has_none() -> None:
+    office = Office()
+    without_status = replace(office.state, witnessing=Witnessing())
+    assert next_change(without_status) == office.now

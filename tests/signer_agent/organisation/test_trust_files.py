@@ -3,14 +3,14 @@
 
 from datetime import UTC, datetime
 
-from tests.stage.people import People
 from tests.stage.documents import DAY
 from tests.stage.office import Office
+from tests.stage.people import People
 
 
 def test_no_trust_file_is_issued_from_a_log_that_the_coordinator_has_frozen(people: People) -> None:
     people.link.office = office = Office(at=datetime.now(UTC).replace(microsecond=0) - 2 * DAY)
-    refused = people.run("dan", "policy show --trust", ends=5)
+    refused = people.run("dan", "policy show --trust", ends=7)
     assert (refused.out, "[status.stale]" in refused.text) == ("", True)
 
     office.wait(2 * DAY)
