@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Statements that an attacker signs with a modified agent, which skips the checks of the real commands."""
+
+from collections.abc import Callable
+from datetime import UTC, datetime
+from pathlib import Path
+
+from quorumseal.kernel.statements import Rejection, Statement
+from quorumseal.refusal import Refusal
+from quorumseal.rules.blocks import keys_of
+from quorumseal.rules.cases import cases_of
+from quorumseal.rules.notes import Block, attachments_of
+from quorumseal.value import replace
+from signer_agent.agent import Agent
+from signer_agent.home.home import Home
+from signer_agent.signing.statements import now, sign_draft
+
+
+def send_future_rejection(laptop: Path, version: str, role: str) -> str | None:
+    """Reject a request with a statement that is dated in the year 2999."""
+
+    def draft(agent: Agent) -> Statement:
+        return Rejection(
+            signer=agent.settings.name,
+            signed_at=datetime(2999, 1, 1, tzinfo=UTC),
+            request=cases_of(agent.history, "widget", version)[-1].request.digest,
+            roles=frozenset({role}),
+        )
+
+    return _send(laptop, draft)
+
+
+def send_repeated_request(laptop: Path, version: str) -> str | None:
+    """Repeat the first request for a version exactly, except for its policy and its date."""
+
+    def draft(agent: Agent) -> Statement:
+        original = cases_of(agent.history, "widget", version)[0].request
+        return replace(original, policy=agent.state.policy.digest, signed_at=now())
+
+    return _send(laptop, draft)
+
+
+def send_block(laptop: Path, target: str) -> str | None:
+    """Vote to block the keys of another member."""
+
+    def draft(agent: Agent) -> Statement:
+        policy = agent.state.policy
+        keys = keys_of(target, policy, agent.state.root)
+        return Block(
+            signer=agent.settings.name, signed_at=now(), policy=policy.digest, owner=target, keys=keys
+        )
+
+    return _send(laptop, draft)
+
+
+def _send(laptop: Path, draft: Callable[[Agent], Statement]) -> str | None:
+    """Return the error code with which the coordinator refuses the statement, or None if it accepts it."""
+    with Agent(Home(laptop / ".quorumseal")) as agent:
+        try:
+            agent.read_unconfirmed()
+            statement = draft(agent)
+            attachments = agent.attachments(attachments_of(statement))
+            agent.link.submit(sign_draft(agent, statement), [*attachments.values()])
+        except Refusal as refusal:
+            return refusal.code
+    return None

@@ -1,0 +1,220 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Runs commands for the members of an organization, and carries out its everyday procedures."""
+
+import shutil
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from itertools import count
+from typing import Final
+
+from tests.explorers.story import Story
+from tests.recovery.invariants import Invariant
+from tests.recovery.machines import OPERATOR, Machines
+from tests.recovery.model import ROLES, ROOT_THRESHOLD, Member, Model
+from tests.stage.team import Answer
+
+_NEW_LAPTOP_OPTIONS: Final = "--new-key --no-passphrase --no-at-login --yes"
+CONSUMER: Final = "consumer"
+_ROOT_MEMBERS: Final = ("alice", "bob", "carol")
+_OTHER_MEMBERS: Final = ("dave", "erin", "frank")
+_POLICY: Final = """\
+organisation = "acme"
+[people]
+{people}
+[root]
+members = {root}
+threshold = {threshold}
+[witnesses]
+threshold = 1
+[[rule]]
+action = "release"
+products = ["widget"]
+quorum = {{ engineering = 1, security = 1, release = 1 }}
+requester_counts = true
+veto = ["security"]
+[[rule]]
+action = "revoke"
+products = ["widget"]
+quorum = {{ engineering = 1, security = 1, release = 1 }}
+requester_counts = true
+"""
+
+
+def artifact_name(version: str) -> str:
+    return f"widget-{version}.tar.gz"
+
+
+def download_site(version: str) -> str:
+    """Return the machine that keeps a release, its bundle, and the status file from the time of release."""
+    return f"downloads-{version}"
+
+
+class Organization:
+    """The state of one history: the real machines, the model, and the source of random choices."""
+
+    def __init__(self, machines: Machines, story: Story, trace: Callable[[str], None]) -> None:
+        self.machines, self.story, self._trace = machines, story, trace
+        self.model = Model(
+            members=[
+                Member(name, role, laptop=name, is_in_root=names is _ROOT_MEMBERS)
+                for names in (_ROOT_MEMBERS, _OTHER_MEMBERS)
+                for name, role in zip(names, ROLES, strict=True)
+            ]
+        )
+        self.numbers = count(1)
+        """Makes the names of versions, laptops, and files unique."""
+        self.newest_backup = ""
+
+    def tell(self, sentence: str, *situations: str) -> None:
+        """Add a sentence to the history, and note which situations the history has now covered."""
+        self.story.tell(sentence)
+        self.story.reach(*situations)
+        self._trace(sentence)
+
+    # Commands.
+
+    def attempt(self, who: Member | str, command: str, *, types_yes: bool = False) -> Answer:
+        """Run a command that may fail, on a member's laptop or on a named machine."""
+        machine = who.laptop if isinstance(who, Member) else who
+        answer = self.machines.run(machine, command, types_yes=types_yes)
+        outcome = f"  (exit {answer.exit}, {answer.code})" if answer.exit else ""
+        self._trace(f"    {machine}$ quorumseal {command}{outcome}")
+        if isinstance(who, Member) and answer.exit == 0:
+            who.stored_commits = len(self.model.commits)
+        return answer
+
+    def run(
+        self,
+        who: Member | str,
+        command: str,
+        *,
+        types_yes: bool = False,
+        promised_by: Invariant = Invariant.PROCEDURES_SUCCEED,
+    ) -> Answer:
+        """Run a command that must succeed."""
+        answer = self.attempt(who, command, types_yes=types_yes)
+        machine = who.laptop if isinstance(who, Member) else who
+        promised_by.check(answer.exit == 0, f"`quorumseal {command}` failed on {machine}: {answer.text}")
+        return answer
+
+    # Founding and backups.
+
+    def found(self) -> None:
+        members, address = self.model.members, self.machines.address
+        people = "\n".join(f'{member.name} = ["{member.role}"]' for member in members)
+        policy = _POLICY.format(people=people, root=list(_ROOT_MEMBERS), threshold=ROOT_THRESHOLD)
+        (self.machines.directory(OPERATOR) / "policy.toml").write_text(policy)
+        command = f"coordinator init acme --policy policy.toml --address {address} --listen {address} --json"
+        invitations = self.run(OPERATOR, command).json["invitations"]
+        self.machines.start_coordinator()
+        for member in members:
+            self.run(member, f"join {invitations[member.name]} {_NEW_LAPTOP_OPTIONS} --no-wait")
+        # The root members sign once everyone has enrolled, and the others finish once the root has signed.
+        for member in (*members, *self.model.available_root):
+            self.run(member, "join --yes --no-wait")
+        self.issue_trust_file(members[0], "founding-trust.json")
+        self.back_up()
+
+    def join(self, member: Member, invitation: str | None = None) -> str:
+        """Set up a new laptop, by default with the operator's invitation, and return its fingerprint."""
+        if invitation is None:
+            invitation = self.run(OPERATOR, f"coordinator invite {member.name} --json").json["invitation"]
+        return str(self.run(member, f"join {invitation} {_NEW_LAPTOP_OPTIONS} --json").json["key"])
+
+    def issue_trust_file(self, member: Member, name: str) -> None:
+        (self.machines.directory(CONSUMER) / name).write_text(self.run(member, "policy show --trust").out)
+
+    def back_up(self) -> None:
+        self.newest_backup = f"{next(self.numbers)}.backup"
+        self.run(OPERATOR, f"coordinator backup {self.newest_backup}")
+
+    # Releases.
+
+    def choose_quorum(self, *, including: Sequence[Member] = ()) -> list[Member]:
+        """Return one member of each role. The given members come first, and the others in random order."""
+        roles = [role for role in ROLES if role not in [member.role for member in including]]
+        self.story.shuffle(roles)
+        return [*including, *(self.story.choice(self.model.available_in(role)) for role in roles)]
+
+    def build(self) -> str:
+        """Build the next version, and return its name."""
+        # Names without an order avoid the warning about a resumed request that a later version has overtaken.
+        version = f"build-{next(self.numbers)}"
+        (self.machines.directory(download_site(version)) / artifact_name(version)).write_text(version)
+        return version
+
+    @contextmanager
+    def lending_artifact(self, who: Member | str, version: str) -> Iterator[str]:
+        """Put an artifact on a laptop for one review only, so that no later approval is a new review."""
+        laptop = self.machines.directory(who.laptop if isinstance(who, Member) else who)
+        name = artifact_name(version)
+        shutil.copy(self.machines.directory(download_site(version)) / name, laptop)
+        yield name
+        (laptop / name).unlink()
+
+    def request(self, requester: Member | str) -> str:
+        """Request the release of a new version, which also approves it for the requester's role."""
+        version = self.build()
+        with self.lending_artifact(requester, version) as artifact:
+            self.run(requester, f"start widget@{version} {artifact} --yes")
+        return version
+
+    def approve(self, approver: Member | str, version: str, options: str = "") -> None:
+        with self.lending_artifact(approver, version) as artifact:
+            self.run(approver, f"approve widget@{version} {artifact} --yes {options}")
+
+    def publish(self, version: str, signers: list[Member], *, by: Member | str | None = None) -> None:
+        """Record a release that has just reached its quorum, and fetch its bundle on the last laptop."""
+        self.model.record_commit(version, signers)
+        self.run(by or signers[-1], f"fetch widget@{version} --to ../{download_site(version)}")
+
+    def release(self, signers: list[Member]) -> str:
+        version = self.request(signers[0])
+        for approver in signers[1:]:
+            self.approve(approver, version)
+        self.publish(version, signers)
+        return version
+
+    def open_approvers(self, member: Member, version: str) -> set[str]:
+        """Return the names of everyone who has approved an open request for a version."""
+        requests = self.attempt(member, f"show widget@{version} --json").json["record"]["requests"]
+        seats = [seat for request in requests if request["is_open"] for seat in request["seats"]]
+        return {approval["who"] for seat in seats for approval in seat["signed"]}
+
+    # Policies.
+
+    def choose_root_quorum(self) -> list[Member]:
+        return self.story.sample(self.model.available_root, ROOT_THRESHOLD)
+
+    def change_policy(self, command: str, root_quorum: Sequence[Member] = ()) -> None:
+        """Have one root member draft a policy with ``policy COMMAND``, and a second one sign it by name."""
+        drafter, second = root_quorum or self.choose_root_quorum()
+        proposal = self.proposal_in(self.run(drafter, f"policy {command} --yes --json"))
+        self.run(second, f"policy sign {proposal} --yes")
+        self.check_policy_adopted(second)
+
+    def proposal_in(self, answer: Answer) -> str:
+        """Return the name of the proposal that an honest member has signed without naming it."""
+        proposal = str(answer.json["proposal"])
+        is_own = proposal not in self.model.thief_proposals
+        Invariant.YES_SIGNS_ONLY_KNOWN_PROPOSALS.check(
+            is_own, "An honest member signed the thief's proposal."
+        )
+        return proposal
+
+    def edit_policy_file(self, who: Member | str, old: str, new: str) -> str:
+        """Write a changed copy of the policy on a laptop, and return the file's name."""
+        text = self.run(who, "policy show --toml").out
+        assert text.count(old) == 1, text
+        laptop = self.machines.directory(who.laptop if isinstance(who, Member) else who)
+        (laptop / "policy.toml").write_text(text.replace(old, new))
+        return "policy.toml"
+
+    def check_policy_adopted(self, member: Member) -> None:
+        """Record that a policy got its last signature, and check that it is now the active policy."""
+        self.model.policy_number += 1
+        active = len(self.run(member, "policy show --json").json["policy"]["history"]) + 1
+        Invariant.SIGNED_POLICIES_ARE_ACTIVE.check(
+            active == self.model.policy_number,
+            f"The root has signed policy {self.model.policy_number}, but policy {active} is active.",
+        )

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Puts vulnerabilities back into the product, one at a time, to show that the recovery test finds them.
+
+Each function replaces the smallest possible part of the product with its behavior in version 1.0.0rc1, or
+with a design that was rejected. The replacement applies to the coordinator and to all agents. If the replaced
+name no longer exists, ``setattr`` fails, so a refactoring cannot silently disable a revert.
+"""
+
+from argparse import Namespace
+from collections.abc import Callable, Sequence, Set
+from datetime import datetime
+from itertools import takewhile
+from typing import Any, Final
+
+import pytest
+
+from coordinator.grpc_api import callers
+from coordinator.log import rewind_detector
+from quorumseal.governance import changes
+from quorumseal.governance.commit_times import CommitTimes
+from quorumseal.refusal import require
+from quorumseal.rules import labels, renewal, state
+from quorumseal.rules.blocks import listed_keys
+from quorumseal.rules.cases import Case, load_case
+from quorumseal.rules.history import Logged
+from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.step import Step
+from quorumseal.value import replace
+from signer_agent.home.home import Home
+from signer_agent.organisation import proposals, show_command, sign_command
+
+Revert = Callable[[pytest.MonkeyPatch], None]
+
+
+def issue_the_founding_trust_file(patch: pytest.MonkeyPatch) -> None:
+    """``policy show --trust`` prints the trust file of the agent's home, which pins the first root."""
+    fixed_run = show_command.run
+
+    def run(arguments: Namespace) -> int:
+        if not arguments.trust:
+            return fixed_run(arguments)
+        print(Home.find(arguments.home).trust_file.read_text())  # noqa: T201
+        return 0
+
+    patch.setattr(show_command, "run", run)
+
+
+def lock_out_blocked_root_members(patch: pytest.MonkeyPatch) -> None:
+    """The coordinator refuses every call from a blocked agent, even those needed to sign a policy."""
+    patch.setattr(callers, "_OPEN_TO_BLOCKED_ROOT_MEMBERS", ())
+
+
+def spare_retired_keys(patch: pytest.MonkeyPatch) -> None:
+    """A recovery revokes only the victim's current keys."""
+    patch.setattr(changes, "_earlier_keys", lambda *_: set())
+
+
+def trust_dates_in_the_log(patch: pytest.MonkeyPatch) -> None:
+    """A commit precedes a theft if its own dates, and those of all earlier commits, say so."""
+
+    def commits_before(self: CommitTimes, instant: datetime, _distrusted: Set[str]) -> set[str]:
+        def is_earlier(commit: Logged) -> bool:
+            ceremony = load_case(self._history, commit.entry.ceremony or "").ceremony
+            statements = (ceremony.request, *(signed.decision for signed in ceremony.decisions))
+            return max(commit.entry.at, *(statement.signed_at for statement in statements)) < instant
+
+        return {commit.entry.digest for commit in takewhile(is_earlier, self._history.find(labels.COMMITS))}
+
+    patch.setattr(CommitTimes, "commits_before", commits_before)
+
+
+def let_signed_policies_wait(patch: pytest.MonkeyPatch) -> None:
+    """A policy that removes no key waits for open requests, and ``policy sign`` succeeds nevertheless."""
+    fixed_adopt = Step.adopt
+
+    def adopt(self: Step, proposal: Proposal) -> None:
+        old, policy = self.state, proposal.policy
+        if old is not None and old.open and policy.log.origin == old.policy.log.origin:
+            kept_keys = listed_keys(policy, proposal.root or old.root)
+            require(not listed_keys(old.policy, old.root) <= kept_keys, "proposal.waiting")
+        fixed_adopt(self, proposal)
+
+    patch.setattr(Step, "adopt", adopt)
+    patch.setattr(proposals, "_check_removed_by", lambda *_: None)
+
+
+def end_blocks_with_every_policy(patch: pytest.MonkeyPatch) -> None:
+    """Any new policy ends all blocks. This design was rejected, and no version had it."""
+    fixed_adopted = state._adopted
+
+    def adopted(*arguments: Any) -> state.Folded:
+        folded = fixed_adopted(*arguments)
+        return replace(folded, state=replace(folded.state, blocked=frozenset()))
+
+    patch.setattr(state, "_adopted", adopted)
+
+
+def forget_absent_witnesses(patch: pytest.MonkeyPatch) -> None:
+    """A restored database does not wait for witnesses, as it did not once a member's copy was imported."""
+    patch.setattr(rewind_detector, "has_moved", lambda *_: False)
+
+
+def sign_any_proposal_with_yes(patch: pytest.MonkeyPatch) -> None:
+    """``policy sign --yes`` signs whichever proposal is waiting."""
+    patch.setattr(sign_command, "check_may_sign_unnamed", lambda *_: None)
+
+
+def renew_used_approvals(patch: pytest.MonkeyPatch) -> None:
+    """An approval can be renewed although a later request ended. This design was rejected, too."""
+
+    def since_last_ending(cases: Sequence[Case]) -> Sequence[Case]:
+        return [case for case in cases if case.is_interrupted or not case.ending]
+
+    patch.setattr(renewal, "_since_last_ending", since_last_ending)
+
+
+REVERTS: Final[dict[str, Revert]] = {
+    revert.__name__: revert
+    for revert in (
+        issue_the_founding_trust_file,
+        lock_out_blocked_root_members,
+        spare_retired_keys,
+        trust_dates_in_the_log,
+        let_signed_policies_wait,
+        end_blocks_with_every_policy,
+        forget_absent_witnesses,
+        sign_any_proposal_with_yes,
+        renew_used_approvals,
+    )
+}

@@ -1,0 +1,94 @@
+# SPDX-License-Identifier: Apache-2.0
+"""No history violates an invariant, and each invariant is violated when its defense is removed."""
+
+from collections import Counter
+from typing import Final
+
+import pytest
+
+from tests.conftest import DEEP
+from tests.recovery import reverts
+from tests.recovery.explorer import play_history
+from tests.recovery.invariants import Invariant, InvariantViolationError
+
+pytestmark = pytest.mark.slow
+
+SITUATIONS: Final = {
+    *("release", "revocation", "future-dated rejection"),
+    *("rotation", "departure", "newcomer"),
+    *("theft", "backdated theft", "rotation after a theft", "thief's proposal"),
+    *("block", "blocked thief completes a proposal"),
+    *("recovery", "recovery by a drafter who was offline"),
+    *("colluders block a root quorum", "colluders block the whole root"),
+    *("open request", "policy change that interrupts a request"),
+    *(f"resumed request ends with a {ending}" for ending in ("commit", "cancellation", "veto")),
+    "request repeated after its review was used",
+    *("vacation", "return", "return after a restore"),
+    *("backup", "restore of a stale backup", "restore behind the status file", "restore --without"),
+    *("new log", "new log that drops an absent member's entries", "new log on a new machine"),
+}
+
+DETECTIONS: Final = [
+    (reverts.issue_the_founding_trust_file, 23, Invariant.NEW_TRUST_FILES_REJECT_OLD_POLICIES),
+    (reverts.lock_out_blocked_root_members, 39, Invariant.PROCEDURES_SUCCEED),
+    (reverts.spare_retired_keys, 38, Invariant.STOLEN_KEYS_COUNT_FOR_NOTHING),
+    (reverts.trust_dates_in_the_log, 4, Invariant.STOLEN_KEYS_COUNT_FOR_NOTHING),
+    (reverts.trust_dates_in_the_log, 13, Invariant.HONEST_RELEASES_SURVIVE),
+    (reverts.let_signed_policies_wait, 38, Invariant.SIGNED_POLICIES_ARE_ACTIVE),
+    (reverts.end_blocks_with_every_policy, 23, Invariant.BLOCKED_KEYS_MAKE_NO_STATEMENTS),
+    (reverts.forget_absent_witnesses, 39, Invariant.RESTORES_KEEP_ONE_HISTORY),
+    (reverts.sign_any_proposal_with_yes, 30, Invariant.YES_SIGNS_ONLY_KNOWN_PROPOSALS),
+    (reverts.renew_used_approvals, 4, Invariant.REVIEWS_COUNT_ONCE),
+]
+"""Each vulnerability, with a seed that exposes it and the invariant that it violates there."""
+
+EVERYDAY_SEEDS: Final = sorted({seed for _, seed, _ in DETECTIONS})
+"""The seeds of every run. Changing the events or their weights changes all histories, and needs new seeds."""
+FURTHER_SEEDS: Final = [seed for seed in range(50) if seed not in EVERYDAY_SEEDS]
+
+only_with_deep = pytest.mark.skipif(not DEEP, reason="This test runs only with --deep.")
+
+
+def test_the_everyday_histories_cover_every_situation_and_violate_no_invariant() -> None:
+    covered = sum(map(play_history, EVERYDAY_SEEDS), Counter[str]())
+
+    assert set(covered) == SITUATIONS
+
+
+@only_with_deep
+@pytest.mark.parametrize("seed", FURTHER_SEEDS)
+def test_a_further_history_violates_no_invariant(seed: int) -> None:
+    play_history(seed)
+
+
+@only_with_deep
+@pytest.mark.parametrize(("revert", "seed", "invariant"), DETECTIONS)
+def test_a_vulnerability_that_is_put_back_violates_its_invariant(
+    revert: reverts.Revert, seed: int, invariant: Invariant, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    revert(monkeypatch)
+
+    with pytest.raises(InvariantViolationError) as violation:
+        play_history(seed)
+
+    assert violation.value.invariant is invariant
+
+
+def test_every_invariant_and_every_revert_has_a_detection() -> None:
+    assert {invariant for _, _, invariant in DETECTIONS} == set(Invariant)
+    assert {revert for revert, _, _ in DETECTIONS} == set(reverts.REVERTS.values())
+
+
+def test_a_violation_shows_its_seed_its_history_and_how_to_replay_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    reverts.issue_the_founding_trust_file(monkeypatch)
+
+    with pytest.raises(InvariantViolationError, match="NEW_TRUST_FILES_REJECT_OLD_POLICIES") as violation:
+        play_history(23)
+
+    (note,) = violation.value.__notes__
+    assert note == (
+        "The history of seed 23 up to the failure:\n"
+        "  1. carol, dave and erin release a version.\n"
+        "  2. carol rotates the signing key.\n"
+        "To replay it with every command, run: .venv/bin/python -m tests.recovery 23"
+    )
