@@ -13,7 +13,7 @@ import json
 import re
 import shlex
 from base64 import b64decode
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, Final, NoReturn
 
 from quorumseal.artifacts.image_errors import ImageError
@@ -42,8 +42,14 @@ MAX_PLATFORMS: Final = 64
 _MAX_LAYERS: Final = 1024
 _MAX_BLOB_BYTES: Final = 1 << 50
 _CONFIGS: Final = (CONFIG, "application/vnd.docker.container.image.v1+json")
-_ATTESTATION_PLATFORM: Final = "unknown/unknown"
+_ATTESTATION_PLATFORM: Final = {"os": "unknown", "architecture": "unknown"}
 _ATTESTATION_LAYER: Final = "application/vnd.in-toto+json"
+_ATTESTATION_ANNOTATION: Final = re.compile(r"vnd\.docker\.reference\.|org\.opencontainers\.image\.(?!ref\.)")
+"""The annotations that an index may give an attestation. Loaders take an image's name from some others."""
+_STATEMENT_START: Final = re.compile(rb'\s*\{\s*"_type"\s*:\s*"https://in-toto\.io/Statement/')
+STATEMENT_HEAD_BYTES: Final = 156
+"""The checksum of a tar header ends here."""
+FALSE_ATTESTATION: Final = "its index lists an image as if it were an attestation"
 _DIGEST: Final = re.compile("sha256:[0-9a-f]{64}")
 _PLATFORM_FIELDS: Final = ("os", "architecture", "variant", "os.version")
 _DESCRIPTOR_FIELDS: Final = ("mediaType", "digest", "size", "urls", "data", "annotations", "platform")
@@ -118,8 +124,8 @@ class Image(Value):
     platforms: tuple[Platform, ...]
     is_index: bool
     """Whether the platforms have digests of their own."""
-    attestations: frozenset[str] = frozenset()
-    """The digests of the statements that a builder has added to the index."""
+    attestations: tuple[Descriptor, ...] = ()
+    """The statements that a builder has added to the index. Whoever reads blobs calls ``is_statement``."""
 
 
 FetchDocument = Callable[[Descriptor], bytes]
@@ -225,6 +231,7 @@ def read_configuration(data: bytes) -> Configuration:
     if "rootfs" in fields:
         diff_ids = read_strings(read_object(fields["rootfs"], "diff_ids").get("diff_ids") or [])
     settings = {name: _read_setting(name, runtime[name]) for name in _SETTING_TYPES if runtime.get(name)}
+    _check_environment(runtime.get("Env") or [])
     for name, value in runtime.items():
         if value and name not in (*_SETTING_TYPES, "Labels"):
             settings[f"config {_printable(name)}"] = json.dumps(value, sort_keys=True)
@@ -235,6 +242,14 @@ def read_configuration(data: bytes) -> Configuration:
         labels=_read_text_map(runtime.get("Labels")),
         diff_ids=diff_ids,
     )
+
+
+def _check_environment(variables: list[str]) -> None:
+    """Refuse a variable with several values or none, since runtimes and programs resolve it differently."""
+    values = dict[str, str]()
+    for name, separator, value in (variable.partition("=") for variable in variables):
+        if not separator or values.setdefault(name, value) != value:
+            refuse_image(f"its environment variable {quoted(name)} does not have exactly one value")
 
 
 def _read_setting(name: str, value: Any) -> str:
@@ -280,14 +295,14 @@ def read_image(data: bytes, media_type: str, fetch: FetchDocument) -> Image:
     shared = [
         (f"of the index {name}", text) for name, text in _read_text_map(index.get("annotations")).items()
     ]
-    platforms, attestations = list[Platform](), set[str]()
+    platforms, attestations = list[Platform](), list[Descriptor]()
     for entry in entries:
         manifest, name = read_descriptor(entry), _read_platform_name(entry.get("platform") or {})
         if manifest.media_type not in MANIFESTS:
             refuse_image("its index lists something other than an image, such as another index")
         document = fetch_checked(manifest, fetch)
-        if name == _ATTESTATION_PLATFORM:
-            attestations.update(_list_attestations(read_manifest(document, manifest.media_type)))
+        if entry.get("platform") == _ATTESTATION_PLATFORM:
+            attestations += _read_attestation(manifest, document, fetch)
             continue
         platform = _read_platform(
             replace(manifest, annotations=(*shared, *manifest.annotations)), document, fetch
@@ -300,7 +315,7 @@ def read_image(data: bytes, media_type: str, fetch: FetchDocument) -> Image:
     if not 1 <= len(platforms) <= MAX_PLATFORMS or len(names) != len(platforms):
         refuse_image(f"an image has 1 to {MAX_PLATFORMS} platforms, each once, this one {len(platforms)}")
     return Image(
-        digest=top.digest, platforms=tuple(platforms), is_index=True, attestations=frozenset(attestations)
+        digest=top.digest, platforms=tuple(platforms), is_index=True, attestations=tuple(attestations)
     )
 
 
@@ -311,12 +326,31 @@ def fetch_checked(descriptor: Descriptor, fetch: FetchDocument) -> bytes:
     return data
 
 
-def _list_attestations(manifest: Mapping[str, Any]) -> Iterator[str]:
-    """Yield the digests of a builder's statements. Nobody inspects them, so they must not be layers."""
-    for layer in map(read_descriptor, objects_in(manifest, "layers")):
-        if layer.media_type != _ATTESTATION_LAYER:
-            refuse_image("its index lists an image as if it were an attestation")
-        yield layer.digest
+def _read_attestation(manifest: Descriptor, data: bytes, fetch: FetchDocument) -> list[Descriptor]:
+    """Return a builder's statements. Nobody inspects them, so they may have no name and nothing to run."""
+    fields = read_manifest(data, manifest.media_type)
+    statements = [*map(read_descriptor, objects_in(fields, "layers"))]
+    configuration = read_configuration(fetch_checked(read_descriptor(fields.get("config")), fetch))
+    if (
+        configuration.settings
+        or configuration.labels
+        or configuration.platform not in ("", "unknown/unknown")
+        or not all(_ATTESTATION_ANNOTATION.match(name) for name, _ in manifest.annotations)
+        or not all(statement.media_type == _ATTESTATION_LAYER for statement in statements)
+    ):
+        refuse_image(FALSE_ATTESTATION)
+    return statements
+
+
+def is_statement(head: bytes) -> bool:
+    """Return whether a blob begins as an in-toto statement, in a way that no layer can.
+
+    Parsing the blob would not be enough, because valid JSON can also be a tar. So the place where a tar
+    header has its size, time and checksum must hold ASCII text that is not a number.
+    """
+    head = head[:STATEMENT_HEAD_BYTES]
+    is_text = head.isascii() and b"\0" not in head
+    return is_text and bool(_STATEMENT_START.match(head) and head[124:].strip(b"01234567 "))
 
 
 def _read_platform(manifest: Descriptor, data: bytes, fetch: FetchDocument) -> Platform:

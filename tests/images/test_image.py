@@ -49,7 +49,7 @@ def test_attestations_of_builders_are_no_platforms(registry: SmallRegistry) -> N
     statement = {**LAYER, "mediaType": "application/vnd.in-toto+json"}
     parts = (
         small_image(platforms=["linux/amd64"]),
-        small_image(platforms=["unknown/unknown"], manifest={"layers": [statement]}),
+        small_image(platforms=["unknown/unknown"], config={"config": {}}, manifest={"layers": [statement]}),
     )
     for part in parts:
         part.place(registry, "part")

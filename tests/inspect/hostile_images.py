@@ -25,6 +25,7 @@ IN_TOTO: Final = "application/vnd.in-toto+json"
 NAME: Final = "registry.acme.example/widget:1.0"
 PLATFORM: Final = {"os": "linux", "architecture": "amd64"}
 NO_PLATFORM: Final = {"os": "unknown", "architecture": "unknown"}
+STATEMENT: Final = b'{"_type":"https://in-toto.io/Statement/v0.1","predicate":{"name":"%b"}}' % (b"a" * 600)
 EVIL_SETTINGS: Final = {"Entrypoint": ["/evil"], "User": "0"}
 
 
@@ -142,13 +143,37 @@ def _evil_twin(draft: ImageDraft) -> ImageDraft:
     return ImageDraft(layers=[LayerDraft(BASE), LayerDraft(EVIL)], settings=EVIL_SETTINGS, files=draft.files)
 
 
-def add_attestation(draft: ImageDraft, statement: bytes = b"{}", media_type: str = IN_TOTO) -> None:
+def with_unterminated_checksum(archive: bytes) -> bytes:
+    """Fill the first header's checksum field with digits. Go accepts that, although no tool writes it."""
+    checksum = sum(archive[:148] + b" " * 8 + archive[156:512])
+    return archive[:148] + b"%08o" % checksum + archive[156:]
+
+
+def _write_statement_that_is_a_tar() -> bytes:
+    """Return valid JSON that is also a tar, whose only file is ``evil``."""
+    name = b'{"_type":"https://in-toto.io/Statement/v0.1","a":"'.ljust(80, b"a") + b"/../../../../../evil"
+    header = name + b"00000755" + b"0" * 16 + b"%012o" % 512 + b"0" * 21
+    return with_unterminated_checksum(header.ljust(1022, b"a") + b'"}')
+
+
+def add_attestation(
+    draft: ImageDraft,
+    statement: bytes = STATEMENT,
+    media_type: str = IN_TOTO,
+    *,
+    settings: dict[str, Any] | None = None,
+    **index_entry: Any,
+) -> None:
     """Add an attestation manifest, as ``docker buildx`` does."""
     layers = [LayerDraft(statement, media_type)]
-    attestation = ImageDraft(layers=layers, settings={}, config=dict(NO_PLATFORM), files=draft.files)
+    attestation = ImageDraft(
+        layers=layers, settings=settings or {}, config=dict(NO_PLATFORM), files=draft.files
+    )
     annotations = {"vnd.docker.reference.type": "attestation-manifest"}
     draft.siblings.append(
-        attestation.write_top_descriptor() | {"platform": NO_PLATFORM, "annotations": annotations}
+        attestation.write_top_descriptor()
+        | {"platform": NO_PLATFORM, "annotations": annotations}
+        | index_entry
     )
 
 
@@ -271,6 +296,32 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
         lambda draft: add_attestation(draft, EVIL),
         "as if it were an",
     ),
+    "an attestation whose statement is a tar that only Go reads": (
+        lambda draft: add_attestation(draft, with_unterminated_checksum(EVIL)),
+        "damaged",
+    ),
+    "an attestation whose statement is both JSON and a tar": (
+        lambda draft: add_attestation(draft, _write_statement_that_is_a_tar()),
+        "damaged",
+    ),
+    "an attestation without a statement": (lambda draft: add_attestation(draft, b"{}"), "as if it were an"),
+    "an attestation with a command": (
+        lambda draft: add_attestation(draft, settings=EVIL_SETTINGS),
+        "as if it were an",
+    ),
+    "an attestation with the name of the image": (
+        lambda draft: add_attestation(draft, annotations={"org.opencontainers.image.ref.name": "1.0"}),
+        "as if it were an",
+    ),
+    "an attestation whose platform is unknown in the wrong fields": (
+        lambda draft: add_attestation(draft, platform={"variant": "unknown", "os.version": "unknown"}),
+        "runtimes skip",
+    ),
+    "a variable with two values": (
+        lambda draft: draft.settings.update(Env=["AUTH=off", "AUTH=on", "AUTH=off"]),
+        "exactly one value",
+    ),
+    "a variable without a value": (lambda draft: draft.settings.update(Env=["AUTH"]), "exactly one value"),
     "a Docker manifest of another image": (
         lambda draft: _add_docker_manifest(draft, lambda other: write_json([other])),
         "two manifests disagree",
@@ -363,7 +414,7 @@ _LINK_TARGETS: Final = ("a", "/a", "b", "../b", "/a/b", "/usr/bin", "/bin", "bin
 _SETTINGS: Final[dict[str, list[object]]] = {
     "User": ["0", "1000:0", "1001"],
     "Cmd": [["serve"], ["a b", "c"], [""]],
-    "Env": [["A=1", "A=2"], ["LD_PRELOAD=/a", "LD_PRELOAD="], ["A=1 B=2"]],
+    "Env": [["A=1", "A=1"], ["LD_PRELOAD=/a", "A="], ["A=1 B=2"]],
     "WorkingDir": ["/a", "/usr"],
 }
 

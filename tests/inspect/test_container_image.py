@@ -21,9 +21,12 @@ from tests.inspect.hostile_images import (
     ATTACKS,
     BASE,
     EVIL,
+    IN_TOTO,
     KO_DATA,
     LAYER,
+    NO_PLATFORM,
     RUN_LINK,
+    STATEMENT,
     UNDO,
     ImageDraft,
     LayerDraft,
@@ -31,6 +34,7 @@ from tests.inspect.hostile_images import (
     as_docker_manifest,
     compress,
     folder,
+    with_unterminated_checksum,
     write_json,
 )
 
@@ -91,6 +95,9 @@ def test_a_saved_image_that_runtimes_read_differently_is_a_critical_finding(
         "a layer with an index for lazy pulling",
         "a health check for podman alone",
         "an attestation with a layer",
+        "an attestation with a command",
+        "an attestation with the name of the image",
+        "a variable with two values",
         "a whiteout through a link",
         "a hard link that adds the set-uid bit",
     ],
@@ -102,6 +109,17 @@ def test_an_image_in_a_registry_is_refused_for_the_same_reasons(compare: Compare
         assert reason in _critical(
             compare(_push(ImageDraft(), registry, "1.0"), _push(draft, registry, "1.1"))
         )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("statement", ["a tar", "a tar that only Go reads", "both JSON and a tar"])
+def test_the_statements_of_an_image_in_a_registry_are_checked(compare: Compare, statement: str) -> None:
+    ATTACKS[f"an attestation whose statement is {statement}"][0](draft := ImageDraft())
+    with small_registry() as registry:
+        findings = compare(_push(ImageDraft(), registry, "1.0"), _push(draft, registry, "1.1"))
+    assert [finding["quotes"] for finding in findings if finding["mark"] == "alarm"] == [
+        ["its index lists an image as if it were an attestation"]
+    ]
 
 
 @pytest.mark.slow
@@ -144,6 +162,20 @@ def _with_attestation(_: str) -> ImageDraft:
     return draft
 
 
+def _with_large_attestation(_: str) -> ImageDraft:
+    add_attestation(draft := ImageDraft(), STATEMENT + b" " * (5 << 20))
+    return draft
+
+
+def _with_attestation_as_artifact(_: str) -> ImageDraft:
+    """Newer versions of BuildKit give an attestation the empty configuration of an OCI artifact."""
+    draft = ImageDraft()
+    empty = draft.add_blob(b"{}", "application/vnd.oci.empty.v1+json")
+    attestation = ImageDraft([LayerDraft(STATEMENT, IN_TOTO)], manifest={"config": empty}, files=draft.files)
+    draft.siblings.append(attestation.write_top_descriptor() | {"platform": NO_PLATFORM})
+    return draft
+
+
 def _with_top_layer(*entries: bytes) -> Callable[[str], ImageDraft]:
     return lambda version: ImageDraft(
         [LayerDraft(BASE), LayerDraft(tar(*entries, entry("version", version)))]
@@ -153,6 +185,9 @@ def _with_top_layer(*entries: bytes) -> Callable[[str], ImageDraft]:
 HONEST_IMAGES: dict[str, Callable[[str], ImageDraft]] = {
     "a layout with Docker's manifest": lambda _: ImageDraft(docker_manifest={}),
     "an attestation": _with_attestation,
+    "a large attestation": _with_large_attestation,
+    "an attestation that is an artifact": _with_attestation_as_artifact,
+    "a variable that is repeated with its value": lambda _: _with_settings(Env=["A=1", "A=1"]),
     "a Helm chart": _helm_chart,
     "a compressed layer": lambda _: ImageDraft([LayerDraft(BASE, f"{LAYER}+gzip", compress)]),
     "an empty layer, twice": lambda _: ImageDraft([*map(LayerDraft, (BASE, tar(), tar()))]),
@@ -220,7 +255,7 @@ def _with_settings(**settings: Any) -> ImageDraft:
         (_with_settings(NetworkDisabled=True), "warning", "config NetworkDisabled: true"),
         (_with_settings(User="1000:0"), "warning", "User: 1000:0"),
         (_with_settings(User="4294967296"), "alarm", "1000"),
-        (_with_settings(Env=["LD_PRELOAD=/evil", "LD_PRELOAD="]), "alarm", "LD_PRELOAD: /evil or "),
+        (_with_settings(Env=["LD_PRELOAD=/evil"]), "alarm", "LD_PRELOAD: /evil"),
         (_with_settings(WorkingDir="/evil", Env=["WorkingDir="]), "warning", "WorkingDir: /evil"),
         (_with_settings(Entrypoint=None), "fact", "Entrypoint: none (was /bin/app)"),
         (
@@ -251,3 +286,51 @@ def _with_settings(**settings: Any) -> ImageDraft:
 def test_every_setting_is_shown(compare: Compare, draft: ImageDraft, mark: str, quote: str) -> None:
     findings = compare(HONEST, draft.save())
     assert quote in [text for finding in findings if finding["mark"] == mark for text in finding["quotes"]]
+
+
+def test_a_setting_is_not_mistaken_for_a_variable_of_the_same_name(compare: Compare) -> None:
+    variable = ["WorkingDir=/evil"]
+    old, new = _with_settings(Env=variable), _with_settings(Env=variable, WorkingDir="/evil")
+    assert "other-settings" in [finding["code"] for finding in compare(old.save(), new.save())]
+
+
+def test_an_image_in_a_tar_that_only_go_reads_is_not_taken_for_a_plain_file(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "widget.oci").write_bytes(with_unterminated_checksum(HONEST))
+    main(["compare", "--json", str(tmp_path / "widget.oci")])
+    assert "could not be read" in _critical(json.loads(capsys.readouterr().out)["findings"])
+
+
+@pytest.mark.parametrize(
+    ("upper_layers", "modes"),
+    [
+        ([tar(entry("srv/secret/new"))], ["srv/secret/: 0700 or 0755 (was 0700)"]),
+        ([tar(entry("srv/secret/.wh.key"))], ["srv/secret/: 0700 or 0755 (was 0700)"]),
+        ([tar(entry(".wh.srv")), tar(entry("srv/secret/new"))], ["srv/secret/: 0700 or 0755 (was 0700)"]),
+        ([tar(entry("srv/secret/new"), entry("srv/secret", kind=DIRTYPE, mode=0o700))], []),
+    ],
+)
+def test_a_folder_without_an_entry_is_shown_with_both_modes_that_runtimes_give_it(
+    compare: Compare, upper_layers: list[bytes], modes: list[str]
+) -> None:
+    lower = tar(folder("srv"), entry("srv/secret", kind=DIRTYPE, mode=0o700), entry("srv/secret/key"))
+    old, new = (ImageDraft([*map(LayerDraft, (BASE, lower, *upper))]) for upper in ([], upper_layers))
+    findings = compare(old.save(), new.save())
+    assert [text for item in findings if item["code"] == "permissions" for text in item["quotes"]] == modes
+
+
+def test_the_diff_shows_the_settings_that_have_changed(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    old, new = tmp_path / "old.tar", tmp_path / "new.tar"
+    old.write_bytes(_with_settings(Env=["AUTH=1", "SAFE=yes"], WorkingDir="/v1").save())
+    new.write_bytes(_with_settings(Env=["AUTH=0\nSAFE=yes"], WorkingDir="/v2").save())
+    main(["compare", "--diff", str(old), str(new)])
+    assert [line for line in capsys.readouterr().out.splitlines() if line.startswith(("+", "-"))] == [
+        '- │ "Env AUTH": "1"',
+        '- │ "Env SAFE": "yes"',
+        '+ │ "Env AUTH": "0\\nSAFE=yes"',
+        '- │ "WorkingDir": "/v1"',
+        '+ │ "WorkingDir": "/v2"',
+    ]

@@ -69,7 +69,7 @@ def _list_differences(shown: Inventory, installed: Installation) -> Iterator[str
     for name, mode in installed.modes.items():
         file = shown.files.get(name) if name in installed.files else None
         shown_mode = file.mode.partition(", hard link")[0] if file else shown.folders.get(name, "0755")
-        if mode != shown_mode and (file or name not in installed.files):
+        if mode not in shown_mode.split(" or ") and (file or name not in installed.files):
             yield f"{name!r} has the mode {mode}, but {shown_mode} is shown"
 
     settings = shown.settings

@@ -353,8 +353,13 @@ def _find_new_places(both: _Comparison) -> Iterator[Finding]:
 
 
 def _find_new_settings(both: _Comparison) -> Iterator[Finding]:
-    known = set(map(drop_numbers, containers.find_settings(both.old)))
-    names = [setting for setting in containers.find_settings(both.new) if drop_numbers(setting) not in known]
+    known = {tuple(map(drop_numbers, setting)) for setting in containers.find_settings(both.old)}
+    if not both.has_baseline:  # Every image has a platform, so only a change of platform is unusual.
+        known.add(("setting", "Platform", drop_numbers(both.new.settings.get("Platform", ""))))
+    added = [
+        item for item in containers.find_settings(both.new) if tuple(map(drop_numbers, item)) not in known
+    ]
+    names = [f"{name}: {value}" for _, name, value in added]
     old_user, user = (inventory.settings.get("User", "") for inventory in (both.old, both.new))
     # Another name or number can also mean root, and another group can own the image's programs.
     if both.has_baseline and user not in ("", old_user) and not _now_runs_as_root(both):

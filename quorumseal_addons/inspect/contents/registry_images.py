@@ -14,8 +14,9 @@ from collections.abc import Iterator, Sequence
 from tempfile import NamedTemporaryFile
 from typing import IO, Final
 
+from quorumseal.artifacts import image_parser
 from quorumseal.artifacts.image_errors import ImageError
-from quorumseal.artifacts.image_parser import Image, Platform
+from quorumseal.artifacts.image_parser import Descriptor, Image, Platform
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.findings import Finding
@@ -110,6 +111,22 @@ def _pad(size: int) -> bytes:
     return bytes(-size % BLOCK)
 
 
+def _check_attestations(new: RegistryImage) -> None:
+    """Refuse an image unless the blobs that its index calls statements really are statements."""
+    statements = dict.fromkeys(new.image.attestations)
+    if (size := sum(statement.size for statement in statements)) > MAX_LAYERS_BYTES:
+        raise ImageError("image.unreachable", f"it would have to fetch {size / 1e6:.1f} MB")
+    if not all(image_parser.is_statement(_fetch_head(new.repository, blob)) for blob in statements):
+        image_parser.refuse_image(image_parser.FALSE_ATTESTATION)
+
+
+def _fetch_head(repository: Repository, blob: Descriptor) -> bytes:
+    """Return the beginning of a blob. The rest is downloaded too, in order to check the digest."""
+    head, size = bytearray(), image_parser.STATEMENT_HEAD_BYTES
+    repository.copy_layer(blob.digest, blob.size, lambda piece: head.extend(piece[: size - len(head)]))
+    return bytes(head)
+
+
 def compare_images(sample: Sample, memory: InventoryMemory, until: float) -> Iterator[Finding]:
     """Yield what is new in each image of a release.  Its digest counts: its tag may lead elsewhere by now."""
     images, last = _list_images(sample.artifacts), sample.baseline
@@ -170,6 +187,10 @@ def _find_platform_changes(
 ) -> Iterator[tuple[str, Finding]]:
     earlier = {each.name: each for each in old.image.platforms} if old else {}
     refusal: Refusal | None = None
+    try:
+        _check_attestations(new)
+    except Refusal as reason:
+        refusal = reason
     for platform in new.image.platforms:
         before = earlier.get(platform.name)
         if old and not before:

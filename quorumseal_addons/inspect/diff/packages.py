@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Finds the files in which packages differ, and reads them again for their texts."""
 
+import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
@@ -23,6 +24,7 @@ from quorumseal_addons.inspect.diff.places import HIDDEN_CHARACTERS, Places
 from quorumseal_addons.inspect.findings import place_finding, warning
 from quorumseal_addons.inspect.formats.deciding_files import decides_what_runs
 from quorumseal_addons.inspect.formats.source_code import is_code, is_test
+from quorumseal_addons.inspect.installers.containers import list_all_settings
 
 MAX_FILES: Final = 5_000
 MAX_FILE_BYTES: Final = 2 << 20
@@ -32,6 +34,8 @@ MAX_SHOWN_CHARS: Final = 4 << 20
 """Of all together.  A line counts as if it had some more:"""
 _CHARS_OF_A_LINE: Final = 30
 _NAME_END_CHARS: Final = 120
+_SETTINGS_NAME: Final = "/image-settings"
+"""The name under which an image's settings are shown. The name of a real file never starts with a slash."""
 _NOW_UNREAD: Final = warning("now-unread", "Code that people could read has changed, and not all is shown")
 
 
@@ -78,10 +82,12 @@ class ChangeReader:
         earlier = before.files if before else {}
         files = [*self._list_files(earlier, new.inventory.files), *_list_folders(before, new.inventory)]
         places = Places(findings, [each.name for each in files])
+        self._add_settings(before, new.inventory, places, place)
         files = [replace(each, warnings=tuple(dict.fromkeys(places.naming(each.name)))) for each in files]
         files.sort(key=_order)
-        self._left_out += len(files[MAX_FILES - len(self._files) :])
-        files = files[: MAX_FILES - len(self._files)]
+        room = max(MAX_FILES - len(self._files), 0)
+        self._left_out += len(files[room:])
+        files = files[:room]
 
         names = [each.name for each in files if each.has_new_contents]
         old_texts, new_texts = old.read(names, self._until) if old else {}, new.read(names, self._until)
@@ -93,6 +99,16 @@ class ChangeReader:
                 file = replace(file, warnings=(*file.warnings, _NOW_UNREAD))
             name = f"{place}: {file.name}" if place else file.name
             self._files.append(replace(file, name=_shorten(name)))
+
+    def _add_settings(self, old: Inventory | None, new: Inventory, places: Places, place: str | None) -> None:
+        """Show the change in an image's settings as if they were a file."""
+        before, now = _write_settings(old) if old else b"", _write_settings(new)
+        if before != now and not new.incomplete:
+            name = f"{place}: {_SETTINGS_NAME}" if place else _SETTINGS_NAME
+            file = ChangedFile(name=name, change=Fate.CHANGED if before else Fate.NEW)
+            self._files.append(
+                self._fill(file, before, now, None, ContainedFile(size=len(now), digest=""), places)
+            )
 
     def finish(self, title: str) -> Change:
         findings = [*self.findings, *list_sandbox_findings()]
@@ -165,6 +181,13 @@ def read_files(paths: Sequence[str], source: SourceFiles | None, *, until: float
     reader = ChangeReader(source, until=until)
     reader.add(before[0] if before else None, new)
     return reader.finish(" to ".join(each.name for each in packages))
+
+
+def _write_settings(inventory: Inventory) -> bytes:
+    """Write one line for each setting. Names and values are quoted, so that none can imitate another line."""
+    settings = sorted(list_all_settings(inventory).items())
+    lines = (": ".join(json.dumps(text, ensure_ascii=False) for text in setting) for setting in settings)
+    return "".join(f"{line}\n" for line in lines).encode()
 
 
 def _shorten(name: str) -> str:

@@ -54,6 +54,7 @@ class _Blob(Value):
     compression: str
     diff_id: str
     """The digest of its uncompressed bytes."""
+    is_statement: bool
     layer: UnpackedLayer | None
     data: bytes | None
     """Its bytes, if it is a small, uncompressed file that is not a layer."""
@@ -127,6 +128,7 @@ def _read_blob(chunks: Iterator[bytes], size: int, found: Collection) -> _Blob:
         size=size,
         compression=compression,
         diff_id=f"sha256:{(diff_id if compression else digest).hexdigest()}",
+        is_statement=not compression and image_parser.is_statement(head),
         layer=layer,
         data=data,
     )
@@ -149,10 +151,11 @@ def read_image(stream: Stream, found: Collection) -> None:
     # A runtime that already has a layer with a declared diff ID uses that layer, and not the one in the tar.
     if configuration.diff_ids != tuple(blob.diff_id for blob in layers):
         raise UnreadableError("its layers do not have the digests that its configuration declares")
+    listed_modes = dict[str, str]()
     for blob in layers:
         if blob.layer is None:
             raise UnreadableError("one of its layers is not a tar archive")
-        stack_layer(blob.layer, found)
+        stack_layer(blob.layer, found, listed_modes)
 
 
 def _choose_image(saved: _SavedImage, settings: dict[str, str]) -> tuple[Configuration, list[_Blob]]:
@@ -195,8 +198,9 @@ def _read_index(saved: _SavedImage, names: set[str]) -> Platform:
     image = image_parser.read_image(data, media_type, saved.fetch)
     if len(image.platforms) != 1:
         raise UnreadableError(f"it holds {len(image.platforms)} images, and this program compares one")
-    if any(blob.layer and blob.digest in image.attestations for blob in saved.blobs.values()):
-        raise UnreadableError("its index lists an image as if it were an attestation")
+    statements = {statement.digest for statement in image.attestations}  # Docker omits those it never pulled.
+    if not all(blob.is_statement for blob in saved.blobs.values() if blob.digest in statements):
+        raise UnreadableError(image_parser.FALSE_ATTESTATION)
     (platform,) = image.platforms
     others = {
         f"layout annotation {name}": text for name, text in annotations if name not in _NAME_ANNOTATIONS

@@ -83,8 +83,11 @@ def _check_hard_link(link: TarEntry, target: TarEntry | None) -> None:
     _check_unambiguous(is_same, "a hard link with other permissions than its file")
 
 
-def stack_layer(layer: UnpackedLayer, found: Collection) -> None:
-    """Apply a layer to the files of the layers below it."""
+def stack_layer(layer: UnpackedLayer, found: Collection, listed_modes: dict[str, str]) -> None:
+    """Apply a layer to the files of the layers below it.
+
+    ``listed_modes`` collects the last mode that any layer gave each folder, even if the folder is gone.
+    """
     # Depending on the runtime, such an entry goes where the link leads, or into a folder that hides the link.
     crossed = layer.implied_folders & found.files.keys()
     is_ko_data = crossed == {_KO_LINK} and _is_ko_data(layer, found)
@@ -93,11 +96,12 @@ def stack_layer(layer: UnpackedLayer, found: Collection) -> None:
         found.remove(name)
     for name in (*_list_removed(layer, found.folders), *layer.found.files):
         found.folders.pop(name, None)
-    found.folders = (
-        dict.fromkeys(layer.implied_folders - crossed, USUAL_FOLDER_MODE)
-        | found.folders
-        | layer.found.folders
-    )
+    # Some runtimes copy the mode of a folder without an entry from a lower layer, and others reset it.
+    for name in layer.implied_folders - crossed:
+        modes = dict.fromkeys([listed_modes.get(name, USUAL_FOLDER_MODE), USUAL_FOLDER_MODE])
+        found.folders[name] = " or ".join(modes)
+    found.folders |= layer.found.folders
+    listed_modes |= layer.found.folders
     for name in layer.found.files:
         copy_file(layer.found, name, found, name)
         if is_ko_data:

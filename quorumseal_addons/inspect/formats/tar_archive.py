@@ -115,8 +115,15 @@ class TarEntry(Value):
 
 
 def is_tar(head: bytes) -> bool:
-    """Whether the first header has a checksum that fits; old ones have no other mark."""
-    return len(head) >= BLOCK and any(head[:BLOCK]) and _has_checksum(head[:BLOCK])
+    """Return whether any reader could accept the first header's checksum; old tars have no other mark.
+
+    This is more lenient than ``read_entries``, so that an unusual tar is refused instead of being overlooked.
+    """
+    declared = re.match(rb"[\s\0]*([0-7]+)", head[148:156])
+    if len(head) < BLOCK or declared is None:
+        return False
+    header = head[:148] + b" " * 8 + head[156:BLOCK]
+    return int(declared[1], 8) in (sum(header), sum(memoryview(header).cast("b")))
 
 
 def _has_checksum(block: bytes) -> bool:

@@ -3,7 +3,6 @@
 
 import re
 import shlex
-from collections import defaultdict
 from collections.abc import Iterator
 from typing import Final
 
@@ -30,15 +29,12 @@ _DESCRIPTIVE: Final = re.compile(
 
 
 def _variables(inventory: Inventory) -> dict[str, str]:
-    """Return the environment. A repeated variable has all its values, since programs differ in which wins."""
+    """Return the environment. The parser has refused any variable that does not have exactly one value."""
     try:
         words = shlex.split(inventory.settings.get("Env", ""))
     except ValueError:
         words = []
-    values = defaultdict[str, list[str]](list)
-    for name, _, value in (word.partition("=") for word in dict.fromkeys(words)):
-        values[name].append(value)
-    return {name: " or ".join(texts) for name, texts in values.items()}
+    return {name: value for name, _, value in (word.partition("=") for word in words)}
 
 
 def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
@@ -67,22 +63,24 @@ def is_root(inventory: Inventory) -> bool:
     return user in ("", "root") or (user.isascii() and user.isdigit() and int(user[:11]) >= 1 << 31)
 
 
-def find_settings(inventory: Inventory) -> list[str]:
-    """Return the settings that start nothing by themselves, but that a runtime may act on."""
+def find_settings(inventory: Inventory) -> list[tuple[str, str, str]]:
+    """Return the kind, name and value of each setting that starts nothing, but that a runtime may act on."""
     elsewhere = ("Entrypoint", "Cmd", "Env", "Healthcheck", "OnBuild", "User")
     settings = [item for item in inventory.settings.items() if item[0] not in elsewhere]
     variables = [item for item in _variables(inventory).items() if not _LOADS_CODE.fullmatch(item[0])]
-    acted_on = [(name, value) for name, value in settings if not _DESCRIPTIVE.match(name)]
-    return [f"{name}: {value}" for name, value in acted_on + variables]
+    acted_on = [("setting", name, value) for name, value in settings if not _DESCRIPTIVE.match(name)]
+    return acted_on + [("variable", name, value) for name, value in variables]
+
+
+def list_all_settings(inventory: Inventory) -> dict[str, str]:
+    """Return an image's settings, with a separate entry for each environment variable."""
+    settings = {name: value for name, value in inventory.settings.items() if name != "Env"}
+    return settings | {f"Env {name}": value for name, value in _variables(inventory).items()}
 
 
 def list_changed_settings(old: Inventory, new: Inventory) -> list[str]:
     """Return every setting that differs, even if it was removed or differs only in a number."""
-    before, now = (
-        {name: value for name, value in inventory.settings.items() if name != "Env"}
-        | {f"Env {name}": value for name, value in _variables(inventory).items()}
-        for inventory in (old, new)
-    )
+    before, now = list_all_settings(old), list_all_settings(new)
     names = sorted(before.keys() | now.keys(), key=lambda name: (bool(_DESCRIPTIVE.match(name)), name))
     return [
         f"{name}: {now.get(name, 'none')} (was {before.get(name, 'none')})"
