@@ -21,7 +21,7 @@ from quorumseal_addons.inspect.contents.source_files import SourceFiles
 from quorumseal_addons.inspect.diff.change import MAX_LINE_CHARS, Change, ChangedFile, Fate
 from quorumseal_addons.inspect.diff.lines import MAX_LINES, compare_texts
 from quorumseal_addons.inspect.diff.places import HIDDEN_CHARACTERS, Places
-from quorumseal_addons.inspect.findings import place_finding, warning
+from quorumseal_addons.inspect.findings import alarm, place_finding, warning
 from quorumseal_addons.inspect.formats.deciding_files import decides_what_runs
 from quorumseal_addons.inspect.formats.source_code import is_code, is_test
 from quorumseal_addons.inspect.installers.containers import list_all_settings
@@ -37,6 +37,10 @@ _NAME_END_CHARS: Final = 120
 _SETTINGS_NAME: Final = "/image-settings"
 """The name under which an image's settings are shown. The name of a real file never starts with a slash."""
 _NOW_UNREAD: Final = warning("now-unread", "Code that people could read has changed, and not all is shown")
+_FULL: Final = warning("diff-full", "The diff has no room for these files. Unpack the release and read them")
+_UNREADABLE: Final = alarm(
+    "diff-unreadable", "These files could not be read for the diff. Try again, or reject the release"
+)
 
 
 class Package(Value):
@@ -52,12 +56,16 @@ class Package(Value):
         inventory = read_inventory(path, name, until=until, with_git_digests=source is not None)
         return cls(name=name, inventory=inventory, path=path)
 
-    def read(self, names: Iterable[str], until: float) -> Mapping[str, bytes]:
-        """Return the contents of these files, the first ones first, as far as there is room."""
+    def select(self, names: Iterable[str]) -> dict[str, ContainedFile]:
+        """Return the files for whose contents there is room, the first ones first."""
         files, wanted, room = self.inventory.files, dict[str, ContainedFile](), MAX_READ_BYTES
-        for name, file in ((each, files[each]) for each in names if each in files):
-            if (is_code(name) or not file.is_program) and file.size <= min(room, MAX_FILE_BYTES):
+        for name, file in ((name, files[name]) for name in names if name in files):
+            if not _is_program(name, file) and file.size <= min(room, MAX_FILE_BYTES):
                 wanted[name], room = file, room - file.size
+        return wanted
+
+    def read(self, wanted: Mapping[str, ContainedFile], until: float) -> Mapping[str, bytes]:
+        """Return the contents of the selected files, except those that could not be read."""
         found = read_contents(self.path, self.name, wanted.values(), until=until) if self.path else {}
         texts = {name: found[file.digest] for name, file in wanted.items() if file.digest in found}
         return texts | {
@@ -90,15 +98,20 @@ class ChangeReader:
         files = files[:room]
 
         names = [each.name for each in files if each.has_new_contents]
-        old_texts, new_texts = old.read(names, self._until) if old else {}, new.read(names, self._until)
+        wanted = new.select(names)
+        old_texts = old.read(old.select(names), self._until) if old else {}
+        new_texts = new.read(wanted, self._until)
         for file in files:
-            if file.has_new_contents:
-                was, now = earlier.get(file.name), new.inventory.files[file.name]
-                file = self._fill(file, old_texts.get(file.name), new_texts.get(file.name), was, now, places)
-            if file.unread and _is_readable_code(file.name, old_texts.get(file.name)):
+            was, old_text = earlier.get(file.name), old_texts.get(file.name)
+            name = _shorten(f"{place}: {file.name}" if place else file.name)
+            if file.name in wanted and file.name not in new_texts:
+                file = replace(file, unread="it could not be read", warnings=(*file.warnings, _UNREADABLE))
+            elif file.has_new_contents:
+                now = new.inventory.files[file.name]
+                file = self._fill(file, old_text, new_texts.get(file.name), was, now, places)
+            if file.unread and was and _is_readable_code(file.name, was, old_text):
                 file = replace(file, warnings=(*file.warnings, _NOW_UNREAD))
-            name = f"{place}: {file.name}" if place else file.name
-            self._files.append(replace(file, name=_shorten(name)))
+            self._files.append(replace(file, name=name))
 
     def _add_settings(self, old: Inventory | None, new: Inventory, places: Places, place: str | None) -> None:
         """Show the change in an image's settings as if they were a file."""
@@ -116,7 +129,7 @@ class ChangeReader:
             findings.append(
                 warning("too-many-files", f"{self._left_out:,} more files differ, and are not shown")
             )
-        for finding in (HIDDEN_CHARACTERS, _NOW_UNREAD):
+        for finding in (HIDDEN_CHARACTERS, _NOW_UNREAD, _FULL, _UNREADABLE):
             names = tuple(each.name for each in self._files if finding in each.warnings)
             findings += [replace(finding, quotes=names)] if names else []
         return Change(title=title, findings=tuple(findings), files=tuple(sorted(self._files, key=_order)))
@@ -149,11 +162,11 @@ class ChangeReader:
     ) -> ChangedFile:
         """Return a file with its lines, or why it has none.  A text is None if it was not read."""
         size = size_text(now.size) + (f" (was {size_text(was.size)})" if was else "")
-        if now.is_program if new is None else _is_binary(file.name, new):
+        if _is_program(file.name, now) if new is None else _is_binary(file.name, new):
             return replace(file, unread=f"binary, {size}")
         if now.size > MAX_FILE_BYTES or (new is not None and new.count(b"\n") > MAX_LINES):
             return replace(file, unread=f"too large, {size}")
-        no_room = replace(file, unread=f"there is no room or time for more, {size}")
+        no_room = replace(file, unread=f"there is no room for more, {size}", warnings=(*file.warnings, _FULL))
         if new is None or self._room <= 0:
             return no_room
         if old is not None and (_is_binary(file.name, old) or old.count(b"\n") > MAX_LINES):
@@ -224,9 +237,17 @@ def _is_binary(name: str, content: bytes) -> bool:
     return b"\0" in content and not is_code(name) and not content.startswith(b"#!")
 
 
-def _is_readable_code(name: str, content: bytes | None) -> bool:
-    runs = is_code(name) or decides_what_runs(name, in_system=False)
-    return runs and content is not None and max(map(len, content.split(b"\n"))) < MAX_LINE_CHARS
+def _is_program(name: str, file: ContainedFile) -> bool:
+    return file.is_program and not is_code(name)
+
+
+def _is_readable_code(name: str, file: ContainedFile, content: bytes | None) -> bool:
+    """Without the contents, the inventory decides: an attacker can use up the room for them."""
+    if not (is_code(name) or decides_what_runs(name, in_system=False)):
+        return False
+    if content is None:
+        return file.size <= MAX_FILE_BYTES and not file.longest_line and not _is_program(name, file)
+    return max(map(len, content.split(b"\n"))) < MAX_LINE_CHARS
 
 
 def _order(file: ChangedFile) -> tuple[bool, int, tuple[bool, ...], str]:

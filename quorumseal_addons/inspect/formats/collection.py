@@ -27,7 +27,7 @@ class Sought:
     """Files whose contents are wanted, wherever they stand.  An earlier reading has found their digests."""
 
     def __init__(self, files: Iterable[ContainedFile] = ()) -> None:
-        self._digests = {file.digest: file.size for file in files}
+        self._digests = {file.digest: file.size for file in files if not file.link}
         self.sizes = set(self._digests.values())
         self.found = dict[str, bytes]()
 
@@ -104,8 +104,6 @@ class Collection:
     ) -> None:
         """Read a file, and keep its text if it decides what runs."""
         self.budget.spend_file()
-        if self.sought.sizes and size not in self.sought.sizes:
-            return  # the earlier reading has judged it, and this one's inventory is thrown away
         decides = decides_what_runs(name, in_system=self.in_system)
         keeps_text = decides and self.budget.has_room_for_text(size)
         is_kept = keeps_text or size in self.sought.sizes
@@ -113,7 +111,8 @@ class Collection:
         git_digest = None
         if self.with_git_digests:
             git_digest = hashlib.sha1(b"blob %d\0" % size, usedforsecurity=False)
-        code, head, read = is_code(name), b"", 0
+        # The reading for a diff skips only the analysis of code, so that it accepts what the first one did.
+        code, head, read = is_code(name) and not self.sought.sizes, b"", 0
         for data in chunks:
             head += data[: _HEAD_BYTES - len(head)]
             read += len(data)
