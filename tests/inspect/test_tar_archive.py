@@ -22,7 +22,7 @@ from tests.stage.table import for_each_row
 
 pytestmark = pytest.mark.slow
 
-NAMES = ("package.json", "grüße/ü.txt", f"{'folder/' * 20}a.js", f"{'long' * 30}.js", f"{'ü' * 70}.js")
+NAMES = ("package.json", "grüße/ü.txt", f"{'folder/' * 20}a.js", f"{'long' * 30}.js", f"{'ü' * 40}.js")
 AUTHOR = "-c user.name=a -c user.email=a@example.org"
 PACK_WITH_TIMES = """// as for all of @types
 require("module").createRequire(process.argv[1])("tar").c({file: "../out", sync: true}, ["."])"""
@@ -46,6 +46,15 @@ def test_what_usual_programs_write_is_read(command: str, tmp_path_factory: pytes
     inventory = read((folder.parent / "out").read_bytes())
     assert not inventory.incomplete
     assert len(inventory.files) == len(NAMES)
+
+
+@pytest.mark.parametrize("form", ["gnu", "posix"])
+def test_a_long_name_that_is_not_ascii_is_refused_only_in_an_npm_package(form: str, tmp_path: Path) -> None:
+    (tmp_path / f"{'ü' * 70}.js").touch()
+    command = ["tar", "c", f"--format={form}", "."]
+    assert not read(subprocess.check_output(command, cwd=tmp_path)).incomplete
+    (tmp_path / "package.json").write_text("{}")
+    assert "under another name" in read(subprocess.check_output(command, cwd=tmp_path)).incomplete
 
 
 FIELDS = (0, 1, 99, 100, 108, 116, 124, 135, 136, 156, 157, 257, 262, 265, 329, 337, 345, 475, 476, 500)

@@ -10,13 +10,11 @@ import re
 import struct
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
-from posixpath import normpath
 from typing import Final
 from urllib.parse import quote
 
 from quorumseal.value import Value, replace
 from quorumseal_addons.inspect.formats.collection import Collection, decode_name
-from quorumseal_addons.inspect.formats.deciding_files import decides_what_runs
 from quorumseal_addons.inspect.formats.unpacking import AmbiguousArchiveError, Stream, UnreadableError
 
 BLOCK: Final = 512
@@ -76,7 +74,7 @@ class TarEntry(Value):
     has_overlay_attributes: bool = False
     """Whether an extended attribute tells overlayfs to hide files, or to take them from elsewhere."""
     short_name: bytes = b""
-    """The name in the header itself, if npm may take it: it can lose a pax name that is not ASCII."""
+    """The name in the header itself, if npm may not install the file under its extended name."""
 
     @property
     def is_file(self) -> bool:
@@ -153,7 +151,7 @@ def _text(field: bytes) -> bytes:
 
 def read_tar(stream: Stream, found: Collection, *, below: str = "") -> None:
     """Add all files; ``below`` is a folder for them."""
-    begins_with_dot, short_names = set[bool](), set[str]()
+    begins_with_dot, npm_names, short_names = set[bool](), set[bytes](), list[tuple[bytes, bytes]]()
     for entry in read_entries(stream):
         name = found.read_name(entry.name)
         if found.in_system and not below and name.partition("/")[0] == CONTROL_FOLDER:
@@ -168,20 +166,31 @@ def read_tar(stream: Stream, found: Collection, *, below: str = "") -> None:
             found.has_dot_prefix = entry.name.startswith(b"./")
             begins_with_dot.add(found.has_dot_prefix)
             _check_plain(len(begins_with_dot) == 1)
-            _check_plain(not any(map(_ROOT_IN_FOLDER.match, (entry.name, entry.short_name))))
-            if entry.short_name:
-                short_name = entry.short_name.partition(b"/")[2].decode("utf-8", "replace")
-                short_names.add(found.read_name(normpath(f"folder/{short_name}")))
+            _check_plain(not _ROOT_IN_FOLDER.match(entry.name))
+            npm_names.add(entry.name.partition(b"/")[2].lower())
+            if entry.short_name and entry.is_file:  # npm installs nothing but files.
+                short_names.append((entry.name, entry.short_name))
         add_entry(stream, found, entry, below + name, below=below)
-    _check_short_names(short_names, found)
+    _check_short_names(short_names, npm_names)
     found.check_tree()
 
 
-def _check_short_names(short_names: set[str], found: Collection) -> None:
-    """Refuse a file that, under its short name, would replace another or decide what runs."""
-    if short_names:
-        _check_plain(short_names.isdisjoint("folder/" + name.partition("/")[2] for name in found.files))
-        _check_plain(not any(decides_what_runs(name, in_system=False) for name in short_names))
+def _check_short_names(short_names: list[tuple[bytes, bytes]], npm_names: set[bytes]) -> None:
+    """Refuse an npm package with a file that npm may install under another name.
+
+    npm decodes an extended header chunk by chunk.  If a character straddles two chunks, it garbles a GNU long
+    name, and falls back from a pax name to the short one.  Even an honest truncation or transliteration can
+    be the attacker's choice, so the two names must be equal.  The exception is a Python sdist that happens to
+    have a package.json: Python writes "?" for such characters, and no other file may have that in its name.
+    """
+    is_npm = b"package.json" in npm_names or any(b"package.json" in short.lower() for _, short in short_names)
+    is_sdist = b"pkg-info" in npm_names and not any(b"?" in name for name in npm_names)
+    for name, short_name in short_names if is_npm else ():
+        if not (is_sdist and short_name == name.decode().encode("ascii", "replace")):
+            raise UnreadableError(
+                "npm may install one of its files under another name. "
+                "Reject it, and ask for ASCII names, or for short names packed by npm pack"
+            )
 
 
 def add_entry(stream: Stream, found: Collection, entry: TarEntry, name: str, *, below: str = "") -> None:
@@ -281,7 +290,7 @@ def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bo
         has_capabilities=_CAPABILITY in extended,
         has_overlay_attributes=any(map(_OVERLAY_ATTRIBUTE.match, extended)),
         attributes_digest=hashlib.sha256(repr(attributes).encode()).hexdigest()[:32] if attributes else "",
-        short_name=header.name if is_pax and not name.isascii() and name != header.name else b"",
+        short_name=b"" if name.isascii() or (is_pax and name == header.name) else header.name,
     )
 
 
