@@ -85,6 +85,11 @@ def _find_hidden(both: _Comparison) -> Iterator[Finding]:
     for code, text, names in (
         ("unread-files", "These files decide what runs, and could not be read", unread),
         ("writes-outside", "Unpacked, it writes files outside its own folder", new.outside),
+        (
+            "follows-old-link",
+            "An upgrade follows these links of the previous release, and writes files where they lead",
+            tuple(debian.list_followed_links(both.old, new)),
+        ),
         ("hidden-names", "Names of files have characters that no screen shows", new.misleading),
         (
             "duplicate-names",

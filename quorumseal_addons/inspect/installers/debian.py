@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from quorumseal_addons.inspect.contents.inventory import Format, Inventory
+from quorumseal_addons.inspect.contents.inventory import Format, Inventory, has_contents
 from quorumseal_addons.inspect.installers.autostart import Autostart
 from quorumseal_addons.inspect.installers.linux_system import ON_REQUEST, find_start_time
 
@@ -57,6 +57,21 @@ def _list_packages(inventory: Inventory, field: re.Pattern[str]) -> dict[str, st
     listed = ",".join(field.findall(inventory.texts.get("DEBIAN/control", ""))).split(",")
     names = (each.split("|")[0].strip().partition(" ") for each in listed)
     return {_LIBRARY_VERSION.sub("", name): version for name, _, version in names if name}
+
+
+def list_followed_links(old: Inventory, new: Inventory) -> Iterator[str]:
+    """Yield the links of the previous release that dpkg follows during an upgrade, instead of replacing them.
+
+    It does so where the new release has a folder or a configuration file.
+    """
+    if new.format is not Format.DEBIAN:
+        return
+    entries, conffiles = sorted([*new.files, *new.folders]), new.texts.get("DEBIAN/conffiles", "")
+    for name, file in old.files.items():
+        if file.link:
+            is_conffile = name in new.files and new.files[name].link != file.link and name in conffiles
+            if is_conffile or name in new.folders or has_contents(name, entries):
+                yield f"{name} → {file.link}"
 
 
 def find_commands(inventory: Inventory) -> set[str]:
