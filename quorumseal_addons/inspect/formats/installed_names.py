@@ -17,6 +17,15 @@ from quorumseal_addons.inspect.formats.unpacking import AmbiguousArchiveError
 
 _WHEEL_FOLDER: Final = re.compile(r"\A([^/-]*)[^/]*(\.(?:dist-info|data))(?=/|\Z)")
 _WHEEL_LIBRARY: Final = re.compile(r"[^/]*\.data/(?:purelib|platlib)/(.+)", re.DOTALL)
+_WHEEL_PLACES: Final = (
+    (re.compile(r"[^/]*\.data/(?:purelib|platlib|data/(?:.*/)?(?:site|dist)-packages)/"), ""),
+    (re.compile(r"[^/]*\.data/(?:scripts|data/(?:local/)?(?:bin|scripts))/"), "bin/"),
+    (re.compile(r"[^/]*\.data/(?:headers|data/(?:local/)?include/(?:site/)?py[^/]*/[^/]+)/"), "headers/"),
+    (re.compile(r"[^/]*\.data/data/lib64/"), "lib/"),
+    (re.compile(r"[^/]*\.data/data/"), ""),
+)
+"""The folders of a wheel that can be one folder after the installation.  ``data`` is the root of the
+environment, which contains all the others; with ``--target``, it is the folder of the libraries."""
 _VERSION: Final = re.compile(r"(?i)[-_.]?v?\d+(\.\d+)+([-+.]?(rc|beta|alpha|dev|post|[ab])[-.]?\d*)?")
 _NPM_FILE: Final = re.compile(r"[^/]+/package\.json", re.IGNORECASE)
 _MISLEADING: Final = re.compile(
@@ -62,13 +71,20 @@ def without_wheel_version(name: str) -> str:
 
 
 def find_wheel_collisions(files: Iterable[str]) -> set[str]:
-    """Return the places to which a wheel installs two files, because it has three folders for libraries."""
-    places = Counter(match[1] if (match := _WHEEL_LIBRARY.fullmatch(name)) else name for name in files)
+    """Return the places to which a wheel can install two files, so that their order decides which stays."""
+    places = Counter(_find_wheel_place(_fold(name)) for name in files)
     return {place for place, count in places.items() if count > 1}
 
 
+def _find_wheel_place(name: str) -> str:
+    for folder, place in _WHEEL_PLACES:
+        if match := folder.match(name):
+            return place + name[match.end() :]
+    return name
+
+
 def find_twins(names: Iterable[str], deciding: Iterable[str]) -> set[str]:
-    """Return files whose names a Mac or Windows takes for that of a file that decides what runs."""
+    """Return files whose names a Mac or Windows takes for that of one of the ``deciding`` files."""
     wanted = {_fold(name): name for name in deciding}
     return {name for name in names if wanted.get(_fold(name), name) != name}
 
