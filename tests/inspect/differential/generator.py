@@ -149,6 +149,9 @@ class ZipDraft:
         member = self._pick()
         member.name = member.name.replace("/", "/x.data/purelib/", 1)
 
+    def overwrite_from_data_folder(self) -> None:
+        self._insert(Member(f"w-1.1.data/data/{self._pick().name}", _payload(self.random)))
+
     def change_encoding(self) -> None:
         member = self._pick()
         member.descriptor = self.random.choice(("", "narrow", "narrow", "wide", "unsigned"))
@@ -290,6 +293,18 @@ class TarDraft:
         name = self.top + self.random.choice(("w/copy", _new_name(self.random)))
         self.members = [member for member in self.members if member.name != name]
         self.members.append(TarMember(name, kind=kind, link=target, mode=self.random.choice((0o644, 0o755))))
+
+    def add_file_behind_hard_link(self) -> None:
+        self.members.append(TarMember(f"{self.top}w/again", kind=tarfile.LNKTYPE, link=f"{self.top}w/strict"))
+        self.members.append(TarMember(self.top + _new_name(self.random), _payload(self.random)))
+
+    def split_character_between_chunks(self) -> None:
+        """Add a file whose pax name npm loses, because a chunk of 64 KiB ends inside a character."""
+        member, path = self._invent(), record(b"path", f"{self.top}w/é".encode())
+        start = sum(len(other.write()) for other in (*self.required, *self.members)) + 512
+        padding = (-1 - start - path.index(b"\xc3")) % 65536 - len(b"65536 comment=\n")
+        member.before = entry("extended", record(b"comment", b"x" * padding) + path, kind=b"x")
+        self.members.append(member)
 
     def write_through_link(self) -> None:
         self.members.append(TarMember(f"{self.top}alias", kind=tarfile.SYMTYPE, link="w"))

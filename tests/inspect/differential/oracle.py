@@ -33,6 +33,8 @@ class InstalledEntry:
     contents: str
     permissions: tuple[int, int, int]
     """The mode, the user, and the group."""
+    lines: frozenset[str]
+    """The lines of a text file."""
 
 
 Installation = Mapping[str, InstalledEntry]
@@ -44,13 +46,17 @@ def read_installation(folder: Path) -> Installation:
         name, status = str(path.relative_to(folder)).replace("w-1.1.dist-info", "w.dist-info"), path.lstat()
         if _WRITTEN_BY_INSTALLER.fullmatch(name):
             continue
+        data = b""
         if path.is_symlink():
             contents = f"link to {path.readlink()}"
         elif path.is_dir():
             name, contents = f"{name}/", "folder"
         else:
-            contents = hashlib.sha256(path.read_bytes()).hexdigest()
-        entries[name] = InstalledEntry(contents, (stat.S_IMODE(status.st_mode), status.st_uid, status.st_gid))
+            data = path.read_bytes()
+            contents = hashlib.sha256(data).hexdigest()
+        permissions = (stat.S_IMODE(status.st_mode), status.st_uid, status.st_gid)
+        lines = [] if b"\0" in data else data.decode().splitlines(keepends=True)
+        entries[name] = InstalledEntry(contents, permissions, frozenset(lines))
     return entries
 
 
@@ -68,7 +74,7 @@ def is_refused(change: Change) -> bool:
 
 
 def _find_destination(kind: str, name: str) -> str:
-    return re.sub(r"^w\.data/(purelib|platlib)/", "", name) if kind == "wheel" else name
+    return re.sub(r"^w\.data/(purelib|platlib|data)/", "", name) if kind == "wheel" else name
 
 
 def list_discrepancies(
@@ -88,6 +94,10 @@ def list_discrepancies(
             yield f"{name} was installed with contents that were not listed"
         elif (previous is None or previous.contents != entry.contents) and name not in shown:
             yield f"{name} is new or changed, and was not shown"
+        elif name in shown and entry.lines.difference(
+            previous.lines if previous else (), (line.text for line in shown[name].lines if line.sign == "+")
+        ):
+            yield f"{name} has new lines that were not shown"
         if previous and previous.permissions != entry.permissions:
             summary = shown[name].summary if name in shown else ""
             if "mode changed" not in summary and "new" not in summary:

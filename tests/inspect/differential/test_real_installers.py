@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal_addons.inspect.formats import artifact, zip_archive
+from quorumseal_addons.inspect.diff import packages
+from quorumseal_addons.inspect.formats import artifact, tar_archive, zip_archive
 from tests.inspect.differential import installers
 from tests.inspect.differential.generator import Case, build, generate
 from tests.inspect.differential.oracle import is_refused, list_discrepancies, read_installation, review
@@ -89,6 +90,18 @@ def test_the_oracle_notices_a_name_that_hides_a_move(tmp_path: Path, monkeypatch
         tmp_path, installers.install_with_pip, [build("wheel", ["move_into_nested_data_folder"])]
     )
     assert "was not installed, and not shown as removed" in "".join(holes)
+
+
+@needs("npm")
+def test_the_oracle_notices_a_lost_name_and_text_that_the_diff_leaves_out(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(tar_archive, "_check_short_names", lambda *_: None)
+    monkeypatch.setattr(packages, "read_contents", lambda *_, **__: {})
+    cases = [build("npm", [name]) for name in ("split_character_between_chunks", "add_file_behind_hard_link")]
+    _, (lost_name, hidden_text) = run_campaign(tmp_path, installers.install_with_npm, cases)
+    assert "was installed with contents that were not listed" in lost_name
+    assert "has new lines that were not shown" in hidden_text
 
 
 @needs("jar")
