@@ -124,7 +124,7 @@ def test_an_entry_that_dpkg_writes_through_a_link_of_the_previous_release_is_an_
     tmp_path: Path, new: bytes, is_redirected: bool
 ) -> None:
     change = change_of(tmp_path, debian(symbolic_link("./opt/w", "../etc")), new, ".deb")
-    expected = {"follows-old-link": ("opt/w → ../etc",)} if is_redirected else {}
+    expected = {"follows-old-link": ("opt/w -> ../etc",)} if is_redirected else {}
     assert list_quotes(change, Mark.ALARM) == expected
 
 

@@ -60,9 +60,9 @@ def _list_packages(inventory: Inventory, field: re.Pattern[str]) -> dict[str, st
 
 
 def list_followed_links(old: Inventory, new: Inventory) -> Iterator[str]:
-    """Yield the links of the previous release that dpkg follows during an upgrade, instead of replacing them.
+    """Yield the links of the previous release that dpkg keeps during an upgrade, instead of replacing them.
 
-    It does so where the new release has a folder or a configuration file.
+    It does so where the new release has a folder, whose files then go where the link leads, or a conffile.
     """
     if new.format is not Format.DEBIAN:
         return
@@ -71,7 +71,7 @@ def list_followed_links(old: Inventory, new: Inventory) -> Iterator[str]:
         if file.link:
             is_conffile = name in new.files and new.files[name].link != file.link and name in conffiles
             if is_conffile or name in new.folders or has_contents(name, entries):
-                yield f"{name} → {file.link}"
+                yield f"{name} -> {file.link}"
 
 
 def find_commands(inventory: Inventory) -> set[str]:
