@@ -213,3 +213,12 @@ def test_a_jobs_request_is_listed_under_the_person_who_started_the_job() -> None
     office.ask("ci", on_behalf_of="rita")
     office.change()
     assert backlog_of(office) == [[], ["rita"], []]
+
+
+def test_an_approval_is_not_renewed_by_another_signer_who_now_has_the_same_key() -> None:
+    office = Office()
+    renamed = replace(POLICY.signers[3], name="erin")
+    signers = (*POLICY.signers[:3], renamed, *POLICY.signers[4:])
+    request, original = interrupt(office, approver="dan", signers=signers)
+    resumed, notes = office.resume(request), {"renews": original}
+    assert approves(office, resumed, "dan", "security", notes=notes, signer="erin") == "decision.renewal"
