@@ -11,6 +11,8 @@ import pytest
 
 from quorumseal.cli.explanations import explain_to_member
 from quorumseal.cli.main import main
+from signer_agent.home.home import Home
+from signer_agent.replica.database import ReplicaFile
 from tests.compatibility.frozen import FROZEN, soon_after, thaw
 from tests.stage.served import Served, ask_raw, refusal_of, token_of
 from tests.stage.team import Team
@@ -38,6 +40,7 @@ def test_a_home_of_a_later_version_is_left_as_it_is(
     name: str, old: str, new: str, team: Team, capsys: pytest.CaptureFixture[str]
 ) -> None:
     _, home = thaw(FROZEN[0], team)
+    ReplicaFile(Home(home)).close()  # A later version would already have migrated the replica.
     (home / name).write_text((home / name).read_text().replace(old, new, 1))
     before = contents_of(home)
     assert main(["list", "--home", str(home)]) in (2, 3)
