@@ -16,7 +16,7 @@ from coordinator.storage.sessions import WRITER_LOCK
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Writer
 from tests.stage.cluster import Cluster, running_cluster, running_pooler
-from tests.stage.console import set_up_founded, settings, type_in
+from tests.stage.console import FOLDER, set_up_founded, settings, type_in
 from tests.stage.desk import Desk, eventually, refuses
 
 pytestmark = pytest.mark.slow
@@ -241,6 +241,16 @@ def test_no_coordinator_exits_when_its_sessions_end_behind_a_pooler(postgresql_u
         writer.close()
         wait_until_it_serves(standby)
         assert writer.failure is None
+
+
+def test_a_former_writer_stops_reporting_its_last_failure_to_publish(postgresql_url: str) -> None:
+    set_up_founded(f"--database {postgresql_url}")
+    (FOLDER / "published").write_text("A file is in the folder's place.")
+    with running(settings()) as coordinator, running_writers(postgresql_url, 1) as (standby,):
+        eventually(lambda: coordinator.health().faults)
+        coordinator.writer.close()
+        wait_until_it_serves(standby)
+        eventually(lambda: not coordinator.health().faults)
 
 
 def test_doctor_fails_while_no_coordinator_serves(postgresql_url: str) -> None:
