@@ -11,6 +11,7 @@ the next acknowledged write, but does not fail for being slow.
 
 import os
 import shutil
+import signal
 import time
 from argparse import ArgumentParser, RawDescriptionHelpFormatter
 from collections import Counter
@@ -255,7 +256,10 @@ def _check_outcome(deployment: Deployment, load: Load) -> None:
     )
     expect("the coordinators were never seen to serve at the same time", not load.both_served)
     for machine in deployment.coordinators:
-        expect(f"doctor passes on {machine}", deployment.team.run(machine, "doctor", ends=None).exit == 0)
+        doctor = deployment.team.run(machine, "doctor", ends=None)
+        if doctor.exit:
+            print(doctor.out + doctor.err)
+        expect(f"doctor passes on {machine}", doctor.exit == 0)
 
 
 def _measure(folder: Path, rounds: int, *, with_pooler: bool) -> list[float]:
@@ -283,6 +287,7 @@ def main() -> None:
     parser.add_argument("--rounds", type=int, default=5, help="how many switchovers, and as many crashes")
     parser.add_argument("--no-pooler", action="store_true", help="connect without PgBouncer")
     arguments = parser.parse_args()
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # This also stops the servers.
     folder = Path(mkdtemp(prefix="quorumseal-failover-"))
     print(f"If this run fails, its logs are kept in {folder}", flush=True)
     seconds = _measure(folder, arguments.rounds, with_pooler=not arguments.no_pooler)

@@ -58,13 +58,16 @@ class Node:
         environment = {**os.environ, "PYTHONPATH": os.environ.get("PATRONI_PYTHONPATH", "")}
         with (self._folder / f"{self.name}.log").open("a") as log:
             self._patroni = subprocess.Popen(
-                ["patroni", settings],
+                [*AS_SERVER_USER, "patroni", settings],
                 cwd=self._folder,
                 env=environment,
                 stdout=log,
                 stderr=log,
-                **AS_SERVER_USER,
             )
+
+    def check_running(self) -> None:
+        if self._patroni is not None and self._patroni.poll() is not None:
+            raise SystemExit(f"FAILED: Patroni on {self.name} exited with {self._patroni.returncode}")
 
     def kill(self) -> None:
         """Kill Patroni and every process of its server, like a crash of the machine."""
@@ -141,6 +144,8 @@ class PatroniCluster:
             return [node for node in self.nodes if call(node.api_port, f"/{role}")[0] == HTTPStatus.OK]
 
         def is_healthy() -> bool:
+            for node in self.nodes:
+                node.check_running()
             query = "SELECT sync_state FROM pg_stat_replication WHERE state = 'streaming' ORDER BY 1"
             states = [node.query(query) for node in with_role("primary")]
             return states == [[("async",), ("sync",)]] and len(with_role("synchronous")) == 1

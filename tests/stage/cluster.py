@@ -10,7 +10,7 @@ from contextlib import ExitStack, closing, contextmanager
 from itertools import count
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Final
+from typing import Final
 
 import psycopg
 import pytest
@@ -18,10 +18,13 @@ import pytest
 from tests.stage.desk import eventually
 from tests.stage.team import free_address
 
-AS_SERVER_USER: Final[dict[str, Any]] = (
-    {"user": "postgres", "group": "postgres", "extra_groups": []} if os.geteuid() == 0 else {}
+AS_SERVER_USER: Final = (
+    ("setpriv", "--reuid=postgres", "--regid=postgres", "--init-groups") if os.geteuid() == 0 else ()
 )
-"""Options for ``subprocess``.  Neither PostgreSQL nor PgBouncer runs as root."""
+"""A prefix for commands, because PostgreSQL does not run as root.
+
+The ``user`` option of ``subprocess`` would make it call ``fork``, which is unsafe while gRPC's threads run.
+"""
 
 
 def find_postgresql_programs() -> Path | None:
@@ -135,8 +138,8 @@ class Cluster:
         self._run("pg_ctl", "stop", "--pgdata", name, "--mode=immediate")
 
     def _run(self, program: str, *arguments: str) -> str:
-        command = [str(self._programs / program), *arguments]
-        return str(subprocess.check_output(command, cwd=self._folder, text=True, **AS_SERVER_USER))
+        command = [*AS_SERVER_USER, str(self._programs / program), *arguments]
+        return subprocess.check_output(command, cwd=self._folder, text=True)
 
 
 @contextmanager
