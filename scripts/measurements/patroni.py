@@ -14,7 +14,7 @@ from contextlib import closing, contextmanager, suppress
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 import psycopg
 
@@ -26,9 +26,6 @@ from tests.stage.cluster import (
     is_listening,
     server_folder,
 )
-
-_SMALLEST_TIMEOUTS: Final[dict[str, object]] = {"ttl": 20, "loop_wait": 1, "retry_timeout": 9}
-"""Patroni accepts no smaller ``ttl`` or ``loop_wait``.  It replaces a crashed primary after ``ttl``."""
 
 
 def call(port: int, path: str, body: object = None) -> tuple[int, bytes]:
@@ -107,7 +104,10 @@ class Node:
             "etcd3": {"host": f"127.0.0.1:{self._etcd_port}"},
             "bootstrap": {
                 "dcs": {
-                    **_SMALLEST_TIMEOUTS,
+                    # Patroni accepts no smaller ttl or loop_wait.  It replaces a crashed primary after ttl.
+                    "ttl": 20,
+                    "loop_wait": 1,
+                    "retry_timeout": 9,
                     "synchronous_mode": True,
                     "synchronous_mode_strict": True,
                     "postgresql": {"use_pg_rewind": True, "parameters": {"wal_keep_size": "512MB"}},
