@@ -212,7 +212,7 @@ def test_a_new_executable_and_a_new_empty_folder_are_shown(tmp_path: Path) -> No
         ({"publishConfig": {"@acme:registry": "https://evil.example"}}, Mark.ALARM, "@acme:registry"),
         ({"__proto__": {"publishConfig": {"proxy": "http://evil.example"}}}, Mark.ALARM, "__proto__"),
         ({"dist": {"tarball": "https://evil.example/w.tgz"}}, Mark.ALARM, "evil.example"),
-        ({"name": "gadget"}, Mark.ALARM, "widget → gadget"),
+        ({"name": "gadget"}, Mark.ALARM, "widget -> gadget"),
         ({"tag": "latest"}, Mark.WARNING, "latest"),
         ({"bundleDependencies": ["left-pad"]}, Mark.WARNING, "left-pad"),
         ({"publishConfig": {"access": "public"}}, Mark.FACT, "access"),

@@ -294,7 +294,7 @@ def test_what_is_not_read_to_its_end_says_why(trick: str, data: bytes, says: str
             "a link that leads out",
             tar(entry("d/a", kind=tarfile.SYMTYPE, link="../../etc")),
             "outside",
-            ("d/a → ../../etc",),
+            ("d/a -> ../../etc",),
         ),
         ("two files of one name", tgz(entry("d/a", "1"), entry("d/a", "2")), "duplicates", ("a",)),
         (
@@ -317,7 +317,7 @@ def test_what_is_not_read_to_its_end_says_why(trick: str, data: bytes, says: str
             "unread",
             ("setup.py",),
         ),
-        ("a link in a zip that leads out", _with_link("a", "../b"), "outside", ("a → ../b",)),
+        ("a link in a zip that leads out", _with_link("a", "../b"), "outside", ("a -> ../b",)),
     ],
     ids=lambda row: row[0],
 )

@@ -105,7 +105,7 @@ def _find_moved_top_folder(both: _Comparison) -> Iterator[Finding]:
     """Report the move that the names of the files leave out.  A new version number is normal."""
     old, new = both.old.top_folder, both.new.top_folder
     if both.old.files and not both.new.incomplete and drop_numbers(old) != drop_numbers(new):
-        move = f"{old or '(none)'} → {new or '(none)'}"
+        move = f"{old or '(none)'} -> {new or '(none)'}"
         yield warning("top-folder", "The top-level folder has changed, so every file has moved", [move])
 
 
@@ -120,7 +120,7 @@ def _find_npm_settings(both: _Comparison) -> Iterator[Finding]:
     old_name, new_name = npm.find_package_name(both.old), npm.find_package_name(both.new)
     if old_name and new_name and old_name != new_name:
         yield alarm(
-            "package-name", "npm would publish it as a different package", [f"{old_name} → {new_name}"]
+            "package-name", "npm would publish it as a different package", [f"{old_name} -> {new_name}"]
         )
     old, new = npm.list_install_settings(both.old), npm.list_install_settings(both.new)
     if changed := sorted(new - old) or [f"no longer {setting}" for setting in sorted(old - new)]:

@@ -159,7 +159,7 @@ class Collection:
     def check_link(self, name: str, target: str) -> None:
         self.budget.spend_name(target)
         if not self.in_system and _leaves_folder(name, target):
-            self.outside.add(f"{name} → {target}")
+            self.outside.add(f"{name} -> {target}")
 
     def add_same_file(self, name: str, target: str, *, mode: str) -> None:
         """Add a hard link: a second name of an earlier file."""
