@@ -160,7 +160,7 @@ def make_record(
         next=(
             *_steps_after(case, verdict, requests, cases, state),
             *_steps_of_open(requests, by_digest, state),
-            *_steps_after_policy_change(requests, cases, state, at),
+            *_steps_after_policy_change(requests, cases, state, history, at),
         ),
     )
 
@@ -231,7 +231,7 @@ def _steps_of_open(
 
 
 def _steps_after_policy_change(
-    requests: Sequence[RequestRecord], cases: Sequence[Case], state: LogState, at: datetime
+    requests: Sequence[RequestRecord], cases: Sequence[Case], state: LogState, history: History, at: datetime
 ) -> Iterator[NextStep]:
     for request, case in zip(requests, cases, strict=True):
         if is_resumable(case, cases, state, at=at):
@@ -239,7 +239,7 @@ def _steps_after_policy_change(
                 yield NextStep(who=(request.requester,), do=Task.RERUN_JOB, request=request.digest)
             else:
                 yield NextStep(who=(case.request.signer,), do=Task.RESUME, request=request.digest)
-        elif names := who_can_renew(case, cases, request.awaits, state) if request.awaits else ():
+        elif names := who_can_renew(case, cases, request.awaits, state, history) if request.awaits else ():
             yield NextStep(who=names, do=Task.RENEW, request=request.digest)
 
 

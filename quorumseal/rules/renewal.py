@@ -20,9 +20,12 @@ from datetime import datetime
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Approval, Request
 from quorumseal.refusal import Refusal, require
+from quorumseal.rules import labels
 from quorumseal.rules.cases import Case, cases_of, load_case
 from quorumseal.rules.history import History
 from quorumseal.rules.notes import DecisionNotes, RequestNotes, decision_notes, require_readable
+from quorumseal.rules.outcomes import is_listed
+from quorumseal.rules.standing import find_void_keys, needs_any_of
 from quorumseal.rules.state import LogState
 from quorumseal.rules.terms import Terms, require_terms, terms_of
 from quorumseal.rules.turns import whose_turn
@@ -52,7 +55,7 @@ def find_backlog(state: LogState, history: History, *, at: datetime) -> Backlog:
         if case.release in releases:
             invited = [name for names in whose_turn(case, state).values() for name in names]
             for name in who_can_renew(
-                case, cases_of(history, case.request.product, case.request.version), invited, state
+                case, cases_of(history, case.request.product, case.request.version), invited, state, history
             ):
                 backlog.to_renew[name].append(case)
     return backlog
@@ -120,7 +123,9 @@ def first_requested_at(case: Case, cases: Sequence[Case]) -> datetime:
     return [*find_predecessors(case, cases), case][0].chain[0].entry.at
 
 
-def find_original_approval(case: Case, cases: Sequence[Case], key: Key) -> Approval:
+def find_original_approval(
+    case: Case, cases: Sequence[Case], key: Key, state: LogState, history: History
+) -> Approval:
     """Return the reviewed approval that a key may renew for an open request, with the roles that it held.
 
     Raises:
@@ -144,17 +149,19 @@ def find_original_approval(case: Case, cases: Sequence[Case], key: Key) -> Appro
                     product
                 )
                 require(has_same_source, "decision.renewal", cause="source")
+                is_discredited = case.request.action.releases and _has_lost_release(earlier, state, history)
+                require(not is_discredited, "decision.renewal", cause="baseline")
                 return replace(approval, roles=approval.roles & old.roles_held(approval.signer, key))
     raise Refusal("decision.renewal", cause="key")
 
 
-def check_renewal(approval: Approval, key: Key, case: Case, history: History) -> None:
+def check_renewal(approval: Approval, key: Key, case: Case, state: LogState, history: History) -> None:
     """Refuse an approval that claims to be a renewal but is not one, or that says more than its original."""
     notes = require_readable(decision_notes(approval))
     if notes.renews is None:
         return
     original = find_original_approval(
-        case, cases_of(history, case.request.product, case.request.version), key
+        case, cases_of(history, case.request.product, case.request.version), key, state, history
     )
     require(
         notes == replace(require_readable(decision_notes(original)), renews=original.digest)
@@ -166,7 +173,7 @@ def check_renewal(approval: Approval, key: Key, case: Case, history: History) ->
 
 
 def who_can_renew(
-    case: Case, cases: Sequence[Case], names: Sequence[str], state: LogState
+    case: Case, cases: Sequence[Case], names: Sequence[str], state: LogState, history: History
 ) -> tuple[str, ...]:
     """Return those of the named people who have an approval that they can renew for an open request."""
     able = set()
@@ -175,9 +182,30 @@ def who_can_renew(
             name, key = signed.decision.signer, signed.key
             if name in names and state.policy.roles_held(name, key) and key.id not in state.blocked:
                 with suppress(Refusal):
-                    find_original_approval(case, cases, key)
+                    find_original_approval(case, cases, key, state, history)
                     able.add(name)
     return tuple(sorted(able & state.policy.persons))
+
+
+def _has_lost_release(reviewed: Case, state: LogState, history: History) -> bool:
+    """Return whether a release of the product was revoked, held, or made void after a request was logged.
+
+    A review shows only what changed since an earlier release. If that release came from a thief, the review
+    did not show the thief's code, and must not be reused.
+    """
+    product, before = reviewed.request.product, reviewed.ceremony.policy.revoked_keys
+    stops = history.find(labels.revocations(product), newest=1)
+    if any(stop.position > reviewed.chain[0].position for stop in stops):
+        return True
+    revoked = state.policy.revoked_keys
+    added = [key for key in revoked if key not in before]
+    for commit in reversed(history.find(labels.released(product)) if added else ()):
+        release = load_case(history, commit.entry.ceremony or "")
+        if is_listed(release, state.inherited) and not find_void_keys(release, added, state, history):
+            break  # The newly revoked keys still count for this release, and so for all earlier ones.
+        if needs_any_of(release, find_void_keys(release, revoked, state, history)):
+            return True
+    return False
 
 
 def _may_be_repeated(case: Case) -> bool:

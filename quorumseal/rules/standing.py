@@ -7,6 +7,7 @@ from enum import StrEnum
 
 from quorumseal.kernel.commit import Commit
 from quorumseal.kernel.entries import Outcome
+from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.statements import Request
 from quorumseal.kernel.status import VerifiedStatus
 from quorumseal.kernel.tally import count
@@ -53,23 +54,14 @@ def standing_of(case: Case, state: LogState, history: History, *, at: datetime) 
     ceremony, policy, listed = case.ceremony, state.policy, is_listed(case, state.inherited)
     applying = applying_to(case.request, revocations_of(state, history, case.request.product), at=at)
     ends = [each.revocation.until for each in applying if each.revocation]
-    revoked = policy.revoked_keys if listed else ()
-    void = frozenset(
-        key.id for key in revoked if not lies_within(case, key.good_until, state.inherited, history)
-    )
-    log = ceremony.policy.log
-    witnesses = sum(each.name in case.witnessed and each.key.id not in void for each in log.witnesses)
+    void = find_void_keys(case, policy.revoked_keys, state, history)
     is_awaited = any(
         each.request == case.request.digest and at < each.until for each in state.witnessing.commits
     )
     holds = {
         Condition.REVOKED: None in ends,
         Condition.UNLISTED: not listed,
-        Condition.REVOKED_KEY: bool(void)
-        and (
-            not count(ceremony, ceremony.policy, void).is_approved
-            or (case.is_witnessed and witnesses < log.threshold)
-        ),
+        Condition.REVOKED_KEY: needs_any_of(case, void),
         Condition.UNWITNESSED: not (case.is_witnessed or is_awaited),
         Condition.LAPSED: ceremony.until is not None
         and not (at < ceremony.until and count(ceremony, policy).is_approved),
@@ -81,6 +73,29 @@ def standing_of(case: Case, state: LogState, history: History, *, at: datetime) 
     condition = next(each for each in Condition if holds[each])
     until = max(filter(None, ends)) if condition is Condition.HELD else ceremony.until
     return Standing(condition=condition, until=until, revocations=applying, void_keys=void)
+
+
+def find_void_keys(
+    case: Case, revoked: Iterable[RevokedKey], state: LogState, history: History
+) -> frozenset[str]:
+    """Return the ids of those revoked keys that do not count for a commit."""
+    if not is_listed(case, state.inherited):
+        return frozenset()
+    return frozenset(
+        key.id for key in revoked if not lies_within(case, key.good_until, state.inherited, history)
+    )
+
+
+def needs_any_of(case: Case, keys: frozenset[str]) -> bool:
+    """Return whether a commit would lack its request, its quorum, or its cosignatures without these keys."""
+    ceremony, log = case.ceremony, case.ceremony.policy.log
+    witnesses = sum(
+        witness.name in case.witnessed and witness.key.id not in keys for witness in log.witnesses
+    )
+    return bool(keys) and (
+        not count(ceremony, ceremony.policy, keys).is_approved
+        or (case.is_witnessed and witnesses < log.threshold)
+    )
 
 
 def applying_to(request: Request, revocations: Iterable[Outcome], *, at: datetime) -> tuple[Outcome, ...]:

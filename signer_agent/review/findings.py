@@ -21,6 +21,7 @@ from quorumseal.terminal.foreign_text import visible
 from quorumseal.terminal.words import count_text, names_text
 from quorumseal.value import Value
 
+REJECTED_BY_YOU: Final = "rejected-by-you"
 _SAME_TO_THE_EYE: Final = str.maketrans("oli_-+", "011...")
 
 
@@ -38,6 +39,8 @@ class Background(Value):
     """Some that were released of the product, the newest first."""
     sharing_versions: tuple[str, ...] = ()
     """Of a revocation or hold: other releases that have one of its files."""
+    unlogged_objector: str | None = None
+    """This signer's name, if the journal has a rejection that applies to the request."""
 
 
 def find_in_log(request: Request, background: Background, *, at: datetime) -> Iterator[Finding]:
@@ -48,6 +51,8 @@ def find_in_log(request: Request, background: Background, *, at: datetime) -> It
         if case.request.digest == request.digest:
             yield from _find_missing_texts(case, background)
             yield from _find_rejections(case)
+    if name := background.unlogged_objector:
+        yield _alarm(REJECTED_BY_YOU, f"{name} rejected these files, but that rejection is not in the log")
     if request.waivers:
         yield _warning("waiver", f"Nobody has to check {names_text(sorted(request.waivers))}")
     if not request.action.releases:

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from quorumseal.kernel.policy import RevokedKey
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.refusal import Refusal
@@ -19,6 +20,7 @@ from tests.kernel.answers import OK
 from tests.rules.attempts import approves
 from tests.stage.documents import DAY, rejection, signer, subject
 from tests.stage.issuer import Issuer
+from tests.stage.keys import key
 from tests.stage.office import POLICY, ROLES, TERMS, Office, witnessed_log
 
 
@@ -149,6 +151,50 @@ def test_nothing_is_renewed_in_a_new_log_or_for_another_source(changes: dict[str
     office = Office()
     request, original = interrupt(office, **changes)
     assert renewal_refusal(office, office.resume(request), original) == cause
+
+
+def without_dans_key(good_until: str) -> dict[str, Any]:
+    signers = tuple(signer("dan/2", "security") if old.name == "dan" else old for old in POLICY.signers)
+    return {"signers": signers, "revoked_keys": (RevokedKey(id=key("dan").id, good_until=good_until),)}
+
+
+def test_nothing_is_renewed_after_a_policy_made_a_release_of_the_product_void() -> None:
+    office = Office()
+    good_until = office.state.ledger.head
+    office.release("0.8", by="bob dan")
+    office.release("0.9")
+    request, original = interrupt(office, **without_dans_key(good_until))
+    office.change()
+    assert renewal_refusal(office, office.resume(request), original) == "baseline"
+    assert backlog_of(office) == [[], [], []]
+
+
+@pytest.mark.parametrize("action", ["revoke", "hold"])
+def test_nothing_is_renewed_after_a_release_of_the_product_was_stopped(action: str) -> None:
+    office = Office()
+    office.release("0.9", artifacts=(subject(content=b"old"),))
+    request, original = interrupt(office)
+    office.release("0.9", action, artifacts=(subject(content=b"old"),))
+    assert renewal_refusal(office, office.resume(request), original) == "baseline"
+
+
+def test_a_revoked_key_that_makes_no_release_void_does_not_prevent_renewal() -> None:
+    office = Office()
+    office.release("0.8", by="bob dan")
+    good_until = office.state.ledger.head
+    office.release("0.9")
+    request, original = interrupt(office, **without_dans_key(good_until))
+    assert approves(office, office.resume(request), "alice", "engineering", notes={"renews": original}) == OK
+
+
+def test_the_approval_of_a_revocation_is_renewed_although_a_release_became_void() -> None:
+    office = Office()
+    good_until = office.state.ledger.head
+    office.release(by="bob dan")
+    request = office.approve(office.ask("rita", "revoke"), "alice")
+    original = office.case(request).ceremony.decisions[0].decision.digest
+    office.change(**without_dans_key(good_until))
+    assert approves(office, office.resume(request), "alice", "engineering", notes={"renews": original}) == OK
 
 
 @pytest.mark.parametrize(

@@ -5,10 +5,12 @@ from typing import Any
 
 import pytest
 
+from quorumseal.kernel.policy import RevokedKey
 from quorumseal.rules.notes import decision_notes, require_readable
 from quorumseal.value import replace
-from tests.stage.documents import ARTIFACT, GOOD, need, rule, signer
-from tests.stage.office import ASKERS, POLICY, QUORUM, TERMS
+from tests.stage.documents import ARTIFACT, GOOD, approval, need, rule, signer
+from tests.stage.keys import key
+from tests.stage.office import ASKERS, POLICY, QUORUM, ROLES, TERMS
 from tests.stage.people import People
 
 pytestmark = pytest.mark.slow
@@ -29,6 +31,23 @@ def approved(people: People) -> People:
 
 def left_out(people: People, who: str, command: str = "approve") -> list[str]:
     return [*people.refused(who, f"{command} --again --yes --json").json["left_out"].values()]
+
+
+def drop_rejection(people: People, who: str) -> None:
+    people.link.take = lambda _: None
+    people.run(who, "reject widget@1.0 --why Broken. --yes", ends=3)
+    people.link.take = people.link.take_now
+
+
+def end_request(people: People, ending: str) -> None:
+    if ending == "policy change":
+        people.office.change()
+    else:
+        people.office.reject(people.cases()[-1].request, "rita")
+
+
+def revoke_dans_key(people: People, good_until: str) -> None:
+    people.office.change(revoked_keys=(RevokedKey(id=key("dan").id, good_until=good_until),), **WITHOUT_DAN)
 
 
 def test_41_requests_continue_with_one_command_per_person_after_somebody_is_removed(people: People) -> None:
@@ -100,14 +119,103 @@ def test_a_request_with_other_files_is_left_out_for_a_review(approved: People) -
 def test_a_rejection_that_the_coordinator_dropped_is_not_undone(
     approved: People, who: str, command: str
 ) -> None:
-    approved.link.take = lambda _: None
-    approved.run(who, "reject widget@1.0 --why Broken. --yes", ends=3)
-    approved.link.take = approved.link.take_now
+    drop_rejection(approved, who)
     approved.office.change()
     assert "reject it again" in approved.run(who, "list").text
     if who == "alice":
         approved.run("rita", "start --again --yes")
     assert left_out(approved, who, command) == ["decision.final"]
+
+
+@pytest.mark.parametrize("ending", ["policy change", "cancellation"])
+def test_a_dropped_veto_raises_the_alarm_when_another_request_releases_the_files(
+    approved: People, ending: str
+) -> None:
+    drop_rejection(approved, "carol")
+    end_request(approved, ending)
+    approved.run("carol", "list")
+    approved.run("rita", f"start widget@1.0 {ARTIFACT} --yes")
+    assert "Reject the open request too" in approved.run("carol", "list").text
+    approved.office.approve(approved.cases()[-1].request, "alice dan")
+    for _ in range(2):
+        assert "never reached the log, and it was APPROVED" in approved.run("carol", "list").text
+
+
+@pytest.mark.parametrize("ending", ["policy change", "cancellation"])
+def test_a_void_release_that_the_signer_rejected_is_not_approved_again(people: People, ending: str) -> None:
+    good_until = people.office.state.ledger.head
+    people.office.release(by="bob dan")
+    revoke_dans_key(people, good_until)
+    people.run("rita", "start --again --yes")
+    people.run("alice", "approve --again --yes")
+    drop_rejection(people, "alice")
+    end_request(people, ending)
+    assert "APPROVED" not in people.run("alice", "list").text
+    people.run("rita", "start --again --yes")
+    assert left_out(people, "alice", "approve --despite rejected-by-you --why Hurry.") == ["review.warnings"]
+
+
+@pytest.mark.parametrize("is_rebuilt", [False, True])
+def test_a_full_review_can_approve_a_new_request_after_a_dropped_rejection(
+    approved: People, is_rebuilt: bool
+) -> None:
+    drop_rejection(approved, "carol")
+    end_request(approved, "cancellation")
+    approved.build(b"fixed" if is_rebuilt else GOOD)
+    approved.run("rita", f"start widget@1.0 {ARTIFACT} --yes")
+    approved.run("alice", "approve widget@1.0 --yes")
+    if is_rebuilt:
+        approved.run("carol", "approve widget@1.0 --yes")
+    else:
+        refused = approved.refused("carol", "approve widget@1.0 --yes")
+        assert "carol rejected these files, but that rejection is not in the log" in refused.text
+        approved.paste("carol", refused)
+    assert approved.cases()[-1].is_committed
+    assert "rejection" not in approved.run("carol", "list").text
+
+
+@pytest.mark.parametrize("who", ["carol", "rita"], ids=["veto", "cancellation"])
+def test_a_logged_rejection_of_the_resumed_request_replaces_the_dropped_one(
+    approved: People, who: str
+) -> None:
+    drop_rejection(approved, who)
+    approved.office.change()
+    approved.office.resume(approved.cases()[-1].request)
+    approved.run(who, "reject widget@1.0 --why Broken. --yes")
+    assert "rejection" not in approved.run(who, "list").text
+
+
+def test_a_dropped_cancellation_does_not_object_to_the_requesters_new_request(approved: People) -> None:
+    drop_rejection(approved, "rita")
+    approved.office.change()
+    approved.run("rita", f"start widget@1.0 {ARTIFACT} --yes")
+    approved.office.approve(approved.cases()[-1].request)
+    assert "APPROVED" not in approved.run("rita", "list").text
+
+
+def test_a_review_against_a_release_that_became_void_is_not_renewed(people: People) -> None:
+    good_until = people.office.state.ledger.head
+    people.office.release("0.9", by="bob dan")
+    people.run("rita", f"start widget@1.0 {ARTIFACT} --yes")
+    people.run("alice", "approve widget@1.0 --yes")
+    revoke_dans_key(people, good_until)
+    people.office.resume(people.cases()[-1].request)
+    assert "may have been compared with" in people.refused("alice", "approve --again --yes").text
+
+
+def test_a_void_release_with_unreadable_notes_affects_only_its_own_row(people: People) -> None:
+    office, good_until = people.office, people.office.state.ledger.head
+    office.release(by="alice dan")
+    unreadable = office.force_request("bob", version="6.6", notes={"future_field": 1})
+    for name in ("alice", "dan"):
+        office.force("statement", approval(name, unreadable, office.now, ROLES).to_json(), unreadable)
+    office.force("commit", None, unreadable)
+    office.look()
+    office.ask(version="2.0")
+    revoke_dans_key(people, good_until)
+    answer = people.run("rita", "start --again --yes --json", ends=3)
+    assert answer.json["left_out"] == {"widget@6.6": "statement.unreadable"}
+    assert {case.request.version for case in office.state.open.values()} == {"1.0", "2.0"}
 
 
 def test_a_new_warning_in_the_log_needs_a_new_review(approved: People) -> None:
