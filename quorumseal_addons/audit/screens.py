@@ -47,6 +47,8 @@ def draw_reach(screen: Screen, audit: Audit, *, at: datetime) -> None:
     screen.line()
     for doubt in find_gaps(audit):
         screen.say(Mark.UNKNOWN, doubt)
+    for remark in audit.remarks:
+        screen.say(Mark.FACT, remark)
     ends = f"{time_text(audit.at)} ({distance_text(audit.at, at=at)})"
     seen = audit.witnessed_until
     witnessed = f"a witness last cosigned on {time_text(seen)}" if seen else "no witness has cosigned it"

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from quorumseal.kernel.documents import write_payload
-from quorumseal.kernel.statements import Request
+from quorumseal.kernel.statements import Rejection, Request
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.refusal import Refusal
 from quorumseal.rules.blocks import keys_of
@@ -270,6 +270,70 @@ def test_unreadable_content_makes_the_audit_incomplete_and_is_no_breach(
     answer = check(office)
     assert (answer.exit != 0, ask(office, "breaches")) == (True, [])
     assert f"This version cannot read {content}, so the audit is incomplete" in answer.text
+
+
+UNKNOWN = {"future_field": 1}
+
+
+def skip_veto_window_of_unreadable_request(office: AuditedOffice) -> None:
+    force_commit(office, force_approvals(office, office.force_request("rita", "break-glass", notes=UNKNOWN)))
+
+
+def exceed_quota_with_unreadable_request(office: AuditedOffice) -> None:
+    for version in "123":
+        office.release(version, "break-glass")
+    office.force_request("rita", "break-glass", "4", notes=UNKNOWN)
+
+
+def count_blocked_key_for_unreadable_request(office: AuditedOffice) -> None:
+    office.block("dan", "alice bob")
+    force_commit(office, force_approvals(office, office.force_request(notes=UNKNOWN), "alice dan"))
+
+
+def admit_unreadable_approval_after_rejection(office: AuditedOffice) -> None:
+    request = office.reject(office.ask(), "bob")
+    office.force("statement", approval("bob", request, office.now, ROLES, notes=UNKNOWN).to_json(), request)
+
+
+def ignore_veto_of_unreadable_request(office: AuditedOffice) -> None:
+    request = office.force_request(notes=UNKNOWN)
+    office.force("statement", rejection("carol", request, office.now, ROLES).to_json(), request)
+
+
+def replace_and_expire_as_a_newer_coordinator_may(office: AuditedOffice) -> None:
+    first = office.force_request(notes=UNKNOWN)
+    second = office.force_request(notes=UNKNOWN | {"supersedes": first.digest})
+    office.force("abort", {"ending": "superseded"}, first)
+    office.force("abort", {"ending": "expired"}, second)
+
+
+@pytest.mark.parametrize(
+    ("story", "codes"),
+    [
+        (skip_veto_window_of_unreadable_request, ["veto-window"]),
+        (exceed_quota_with_unreadable_request, ["admitted"]),
+        (count_blocked_key_for_unreadable_request, ["admitted", "committed"]),
+        (admit_unreadable_approval_after_rejection, ["admitted"]),
+        (ignore_veto_of_unreadable_request, ["left-open"]),
+        (replace_and_expire_as_a_newer_coordinator_may, []),
+    ],
+)
+def test_unreadable_notes_hide_no_breach_of_a_rule_that_does_not_read_them(
+    story: Callable[[AuditedOffice], None], codes: list[str]
+) -> None:
+    story(office := AuditedOffice())
+    assert [breach["code"] for breach in ask(office, "breaches")] == codes
+
+
+def test_unreadable_notes_of_a_cancellation_or_block_leave_the_audit_complete() -> None:
+    office = AuditedOffice()
+    office.declare(Rejection, "rita", request=office.ask().digest, roles=frozenset(), notes=UNKNOWN)
+    office.look()
+    answer = check(office)
+    assert answer.exit == 0
+    assert "cannot read the notes of a rejection or block that rita signed" in answer.text
+    office.block("dan", "alice bob", notes=UNKNOWN)
+    assert "incomplete" not in check(office).text
 
 
 def test_the_audit_names_a_renewal_and_reports_a_false_one_as_a_breach() -> None:

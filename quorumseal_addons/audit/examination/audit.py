@@ -46,6 +46,12 @@ class Audit:
             if any(map(period.has, times))
         ]
         """Why the answer may be incomplete."""
+        self.remarks: list[str] = [
+            f"This version cannot read the notes of a rejection or block that {signer} signed"
+            for signer, times in replay.conduct.unreadable_stops.items()
+            if any(map(period.has, times))
+        ]
+        """Facts that do not affect the answer."""
         self._is_partial = is_partial
         """Whether it has only the attachments that some agent happened to read."""
         self.lacked_attachments = False
