@@ -12,7 +12,7 @@ from quorumseal.kernel.quorum import count_seats
 from quorumseal.kernel.signers import load_key
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.refusal import BadSignatureError
-from quorumseal.rules.terms import AgentKey, KeyHolders, agent_keys_of, require_terms
+from quorumseal.rules.terms import AgentKey, KeyHolders, agent_keys_of, has_readable_terms, require_terms
 
 
 def confirmation_text(
@@ -86,6 +86,8 @@ def warn_of_holders(earlier: Sequence[Policy], policy: Policy) -> Iterator[str]:
         yield f"{holders.needed} holders could sign what takes {seats} people to approve"
     if was is None or was.key != holders.key:
         return
+    if not all(map(has_readable_terms, earlier)):
+        yield "This version cannot read an earlier policy, so more people may have old shares than it knows"
     departed, least = find_old_shares([*earlier, policy], holders.key)
     staying = {*agents_of(was.names, present)} & {*agent_keys_of(policy)}
     if len(staying) < was.needed or len(holders.names) < holders.needed:
@@ -105,9 +107,13 @@ def find_new_agents(present: Policy, policy: Policy) -> frozenset[str]:
 def find_old_shares(policies: Sequence[Policy], key: str) -> tuple[tuple[str, ...], int]:
     """Return who has left with shares of a key, and how few ever were enough to sign: they still are.
 
-    A holder with a new agent is among them, as the old machine may be in other hands.
+    A holder with a new agent is among them, as the old machine may be in other hands. Policies that
+    this version cannot read are skipped, because one of them would otherwise prevent every later change.
     """
-    uses = [(held, each) for each in policies if (held := require_terms(each).holders) and held.key == key]
+    readable = filter(has_readable_terms, policies)
+    uses = [
+        (held, policy) for policy in readable if (held := require_terms(policy).holders) and held.key == key
+    ]
     agents = [_holding_agents(each) for _, each in uses]
     departed = frozenset[AgentKey]().union(*agents) - agents[-1]
     return tuple(sorted(each.name for each in departed)), min(held.needed for held, _ in uses)

@@ -117,3 +117,13 @@ def test_holders_stay_with_their_key_and_go_with_it() -> None:
     assert office.terms.holders == holders
     assert "holders" in dict(describe(office.state.root, office.state.policy))
     assert "no key is shared" in str(reviewed(office, listed=()).differences)
+
+
+def test_an_unreadable_past_policy_is_a_warning_and_does_not_stop_a_change_of_holders() -> None:
+    office, holders = sharing()
+    settings = office.state.policy.notes
+    office.change_by_newer_version()
+    office.change_by_newer_version(notes=settings)
+    warnings = str(reviewed(office, holders=replace(holders, names=names("alice dan ci"))).warnings)
+    assert "carol and rita left with shares" in warnings
+    assert "cannot read an earlier policy" in warnings

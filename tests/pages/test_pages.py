@@ -94,6 +94,23 @@ def test_nobody_is_said_to_have_had_a_warning_that_only_a_colleague_had() -> Non
     assert "alice and carol found the first, and approved anyway" in release
 
 
+def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
+    office = CarefulOffice(at=FOUNDED)
+    findings = office.found()
+    request = office.approve(office.ask(), "alice", notes=findings)
+    original = office.case(request).ceremony.decisions[0].decision.digest
+    office.change()
+    resumed = office.approve(
+        office.resume(request), "alice", "engineering", notes=findings | {"renews": original}
+    )
+    office.approve(resumed, "carol")
+    with showing(office) as pages:
+        text = pages.get("/releases/widget/1.0").text
+    assert "alice Approved (renewed)" in text
+    assert "carol Approved" in text
+    assert text.count("(renewed)") == 1
+
+
 def test_quotes_and_links_to_the_approval_page_stand_only_behind_a_sign_in() -> None:
     office = CarefulOffice(at=FOUNDED)
     asked = office.approve(office.ask(), "carol", notes=office.found(SCRIPT))

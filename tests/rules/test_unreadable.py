@@ -19,7 +19,7 @@ from quorumseal.rules.notes import (
     attachments_of,
 )
 from quorumseal.rules.state import read_snapshot, write_snapshot
-from quorumseal.rules.terms import Terms, agent_keys_of, is_drill
+from quorumseal.rules.terms import Terms, agent_keys_of, has_readable_terms, is_drill
 from quorumseal.rules.turns import whose_turn
 from quorumseal.value import replace
 from tests.rules.attempts import attempt
@@ -52,7 +52,9 @@ def test_one_unknown_field_or_value_makes_the_settings_unreadable_but_not_the_ag
     changes: dict[str, Any],
 ) -> None:
     office = Office()
+    assert has_readable_terms(office.state.policy)
     office.change_by_newer_version(notes=SETTINGS | changes)
+    assert not has_readable_terms(office.state.policy)
     assert attempt(office, office.ask) == "policy.unreadable"
     assert (agent_keys_of(office.state.policy), is_drill(office.state.policy)) == (TERMS.agents, False)
     assert isinstance(read_snapshot(write_snapshot(office.state), office.store).terms, Unreadable)

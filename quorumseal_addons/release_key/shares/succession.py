@@ -2,11 +2,12 @@
 """Whose agents are to hold the key by a policy, and which of two sets of shares is the later."""
 
 from collections.abc import Iterable, Sequence
+from itertools import takewhile
 
 from quorumseal.governance.holders import agents_of
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key, load_key
-from quorumseal.rules.terms import require_terms
+from quorumseal.rules.terms import has_readable_terms, require_terms
 from quorumseal_addons.release_key.shares.group import ShareError
 from quorumseal_addons.release_key.shares.sharing import Holder, SharedKey, SharingPlan, check_dealing
 
@@ -35,8 +36,11 @@ def is_handed_on(plan: SharingPlan, policy: Policy) -> bool:
 
 
 def is_newer(made: SharedKey, other: SharedKey, policies: Sequence[Policy]) -> bool:
-    """Whether the holders of these shares were those of the policy after the holders of the other ones."""
-    for policy in reversed(policies):
+    """Whether the holders of these shares were those of the policy after the holders of the other ones.
+
+    A policy that this version cannot read may have named either, so earlier policies then decide nothing.
+    """
+    for policy in takewhile(has_readable_terms, reversed(policies)):
         if (fits := is_handed_on(made.plan, policy)) != is_handed_on(other.plan, policy):
             return fits
     return False
@@ -44,7 +48,8 @@ def is_newer(made: SharedKey, other: SharedKey, policies: Sequence[Policy]) -> b
 
 def check_copy(made: SharedKey, policies: Sequence[Policy]) -> None:
     """Refuse what are not shares of the newest policy's key, dealt to the holders of some policy."""
-    if not is_in_use(made, policies[-1]) or not any(is_handed_on(made.plan, each) for each in policies):
+    readable = filter(has_readable_terms, policies)
+    if not is_in_use(made, policies[-1]) or not any(is_handed_on(made.plan, policy) for policy in readable):
         raise ShareError("these are not the shares of the policy's release key")
     made.check_confirmations()
     for each in made.dealings:

@@ -6,7 +6,7 @@ import pytest
 
 from coordinator.log.head import Head
 from coordinator.membership.operations import put_drafted, store_founding
-from coordinator.membership.papers import load_papers
+from coordinator.membership.papers import KeptProposal, load_papers, put
 from coordinator.membership.proposals import (
     MAX_PROPOSALS_PER_CALLER,
     PROPOSAL_LIFETIME,
@@ -180,3 +180,17 @@ def test_a_proposal_that_waits_is_not_verified_again(served: Served, monkeypatch
             patch.setattr(f"coordinator.membership.proposals.{name}", lambda *given: costly.append(given))
         tend_proposals(transaction, roll, at=now())
         assert (complete_proposals(roll), costly, len(load_papers(transaction).proposals)) == ([], [], 1)
+
+
+@pytest.mark.parametrize("is_stale", [False, True])
+def test_a_stored_proposal_that_this_version_cannot_read_is_kept_until_it_is_stale(
+    served: Served, is_stale: bool
+) -> None:
+    """A proposal for a new log is checked again after every write, also by an older standby."""
+    notes = {**(served.state.policy.notes or {}), "future_setting": True}
+    proposal = served.propose("alice", notes=notes, log=witnessed_log(origin="log.acme.example/2"))
+    digest, at = proposal.policy.digest, now() + is_stale * (PROPOSAL_LIFETIME + DAY)
+    with served.storage.writing() as transaction:
+        put(transaction, digest, KeptProposal(proposal=proposal, at=now(), accounts=("alice",)))
+        tend_proposals(transaction, Roll(load_papers(transaction), served.state), at=at)
+        assert (digest in load_papers(transaction).proposals) is not is_stale

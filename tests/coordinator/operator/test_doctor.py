@@ -8,7 +8,7 @@ import pytest
 from coordinator.server.addresses import port_of
 from coordinator.server.coordinator import running
 from coordinator.server.settings import change_setting
-from tests.stage.console import FOLDER, add_setting, set_up, set_up_founded, settings, type_in
+from tests.stage.console import FOLDER, add_setting, copy_log, set_up, set_up_founded, settings, type_in
 
 
 def complaints(*, ends: int) -> list[str]:
@@ -52,6 +52,13 @@ def test_the_last_line_starts_no_coordinator_that_would_be_refused() -> None:
     set_up()
     (FOLDER / "coordinator.db").unlink()
     assert "coordinator restore FILE" in type_in("doctor", ends=3).out.splitlines()[-1]
+
+
+def test_unreadable_settings_are_a_fault() -> None:
+    office = set_up_founded()
+    office.change_by_newer_version()
+    type_in(f"coordinator restore {copy_log(office, 'newer.parcel')}")
+    assert sum("cannot read the policy's settings" in says for says in complaints(ends=3)) == 1
 
 
 def test_another_program_on_its_port_is_named() -> None:

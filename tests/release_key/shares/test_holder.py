@@ -17,6 +17,7 @@ from quorumseal_addons.release_key.shares.frost import Nonces
 from quorumseal_addons.release_key.shares.holder import ShareHolder
 from quorumseal_addons.release_key.shares.questions import Committed, CoordinatorCopy, SigningQuestion
 from quorumseal_addons.release_key.shares.service import answer_or_refuse
+from quorumseal_addons.release_key.shares.succession import check_copy, is_newer
 from tests.release_key.shares.site import MADE, Site, ask, dealt, plan_for
 from tests.stage.agents import branch_of
 from tests.stage.documents import HOUR, MINUTE
@@ -93,6 +94,13 @@ def test_no_holder_signs_under_settings_that_it_cannot_read(site: Site) -> None:
     site.office.look()
     with pytest.raises(Refusal, match=r"policy\.unreadable"):
         signs(site, site.holder(), request)
+
+
+def test_an_unreadable_past_policy_does_not_stop_holders_from_comparing_their_shares(site: Site) -> None:
+    current = site.office.state.policy
+    policies = [replace(current, notes={"future_setting": True}), current]
+    check_copy(MADE, policies)
+    assert not is_newer(MADE, MADE, policies)
 
 
 def test_no_holder_signs_by_a_log_that_stands_still(site: Site) -> None:

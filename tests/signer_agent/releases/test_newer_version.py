@@ -1,14 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the commands of an agent do after a newer version has signed something that it cannot read."""
 
+from pathlib import Path
+
 import pytest
 
 from quorumseal.kernel.statements import Rejection
 from quorumseal.rules.cases import Ending
 from quorumseal.rules.notes import RequestNotes
-from tests.stage.documents import ARTIFACT, DAY
+from signer_agent.review.files import Files
+from signer_agent.review.inspection import gather_sample
+from tests.stage.documents import ARTIFACT, DAY, approval
 from tests.stage.keys import key
-from tests.stage.office import TERMS
+from tests.stage.office import ROLES, TERMS
 from tests.stage.people import People
 
 pytestmark = pytest.mark.slow
@@ -76,3 +80,25 @@ def test_a_colleagues_unreadable_notes_are_an_alarm_that_does_not_stop_the_relea
 def test_an_unreadable_proposal_is_not_passed_over_in_silence(people: People) -> None:
     people.link.proposals.append(people.office.propose("bob", notes=TERMS.to_json() | {"future_setting": 1}))
     assert "Upgrade Quorumseal to sign it" in people.run("alice", "policy show").text
+
+
+def test_a_release_with_unreadable_notes_is_still_the_baseline_of_the_next(
+    people: People, tmp_path: Path
+) -> None:
+    office = people.office
+    unreadable = office.force_request(version="0.9", notes={"future_field": 1})
+    for name in ("alice", "carol"):
+        office.force("statement", approval(name, unreadable, office.now, ROLES).to_json(), unreadable)
+    office.force("commit", None, unreadable)
+    office.look()
+    request = office.ask()
+    sample = gather_sample(people.laptops.synced("alice"), request, Files(), {}, str(tmp_path))
+    assert sample.baseline is not None
+    assert sample.baseline.version == "0.9"
+
+
+def test_doctor_fails_and_asks_for_an_upgrade(people: People) -> None:
+    doctor = f"doctor --home {people.laptops.home('rita').folder}"
+    people.run("rita", doctor)
+    people.office.change_by_newer_version()
+    assert "Upgrade Quorumseal on this machine" in people.run("rita", doctor, ends=3).text
