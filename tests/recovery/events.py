@@ -331,6 +331,10 @@ def resume_request(organization: Organization) -> None:
     if ending == "commit" or story.chance(0.5):
         output += organization.attempt(reviewer, "approve --again --yes").text
         expected.add(reviewer.name)
+    if request.may_need_review:
+        for member in (requester, reviewer):
+            if member.name in expected:
+                organization.approve(member, version)
     approvers = organization.open_approvers(requester, version)
     Invariant.PROCEDURES_SUCCEED.check(
         approvers == expected, f"The resumed request has approvals from {sorted(approvers)}: {output}"
