@@ -320,6 +320,17 @@ def test_a_folder_without_an_entry_is_shown_with_both_modes_that_runtimes_give_i
     assert [text for item in findings if item["code"] == "permissions" for text in item["quotes"]] == modes
 
 
+def test_settings_that_padding_pushes_out_of_the_diff_are_named_in_a_warning(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    old, new = tmp_path / "old.tar", tmp_path / "new.tar"
+    padding = {"org.opencontainers.image.description": "x" * (2 << 20)}
+    old.write_bytes(_with_settings(Env=["AUTH=1"]).save())
+    new.write_bytes(_with_settings(Env=["AUTH=0"], Labels=padding).save())
+    main(["compare", "--diff", str(old), str(new)])
+    assert "The diff has no room for these files" in capsys.readouterr().out
+
+
 def test_the_diff_shows_the_settings_that_have_changed(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

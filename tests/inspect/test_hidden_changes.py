@@ -74,6 +74,7 @@ def with_two_names(long_name: str, short_name: str) -> bytes:
 
 
 PKG_INFO = entry("package/PKG-INFO", "Name: w\n")
+PRIVATE_SDIST = entry("package/package.json", '{"private": true}') + PKG_INFO
 DEEP = "package/" + "a" * 87 + "/util"
 UNSTABLE_NAMES = {
     "an unrelated name": PACKAGE_JSON + with_two_names("package/café.txt", "package/util"),
@@ -81,9 +82,11 @@ UNSTABLE_NAMES = {
     "an honest truncation": PACKAGE_JSON + with_two_names(f"{DEEP}é.txt", DEEP),
     "a GNU long name, which npm garbles": PACKAGE_JSON + entry(f"{DEEP}é.txt"),
     "Python's transliteration": PACKAGE_JSON + with_two_names("package/é.js", "package/?.js"),
-    "a truncation in an sdist": PACKAGE_JSON + PKG_INFO + with_two_names(f"{DEEP}é.txt", DEEP),
+    "an npm package posing as an sdist": PACKAGE_JSON + PKG_INFO + with_two_names("package/é", "package/?"),
+    "code in an sdist": PRIVATE_SDIST + with_two_names("package/é.js", "package/?.js"),
+    "a truncation in an sdist": PRIVATE_SDIST + with_two_names(f"{DEEP}é.txt", DEEP),
     "a collision in an sdist": (
-        PACKAGE_JSON + PKG_INFO + entry("package/?.js") + with_two_names("package/é.js", "package/?.js")
+        PRIVATE_SDIST + entry("package/?.a") + with_two_names("package/é.a", "package/?.a")
     ),
     "a hidden package.json": with_two_names("package/é", "package/./package.json"),
 }
@@ -97,7 +100,7 @@ def test_a_file_that_npm_may_install_under_another_name_is_refused(entries: byte
 STABLE_NAMES = {
     "npm pack": PACKAGE_JSON + with_two_names("package/café.txt", "package/café.txt"),
     "a long ASCII name": PACKAGE_JSON + with_two_names(f"{DEEP}ity.js", DEEP),
-    "an sdist with a package.json": PACKAGE_JSON + PKG_INFO + with_two_names("package/⊗.a", "package/?.a"),
+    "an sdist with a private package.json": PRIVATE_SDIST + with_two_names("package/⊗.a", "package/?.a"),
     "no package.json": with_two_names("package/utilé", "package/util") + entry(f"{DEEP}é.txt"),
 }
 
@@ -135,6 +138,10 @@ def test_an_entry_that_dpkg_writes_through_a_link_of_the_previous_release_is_an_
         ("w.py", "w-1.data/data/Lib/site-packages/w.py", True),
         ("w.py", "w-1.data/data/local/lib/python3.11/dist-packages/w.py", True),
         ("w.py", "w-1.data/data/w.py", True),
+        ("w.py", "w-1.data/data/lib/python/w.py", True),
+        ("w/site-packages/dep.py", "w-1.data/data/lib/python3.11/site-packages/w/site-packages/dep.py", True),
+        ("w.py", "w-1.data/data/a/scheme/of/the/future/w.py", True),
+        ("w-1.data/data/include/a/config.h", "w-1.data/data/include/b/config.h", False),
         ("w.py", "W.py", True),
         ("w-1.dist-info/WHEEL", "w-1.data/data/lib/python3.11/site-packages/w-1.dist-info/WHEEL", True),
         ("w-1.data/scripts/w", "w-1.data/data/bin/w", True),
@@ -150,6 +157,15 @@ def test_two_files_that_a_wheel_can_install_in_one_place_are_duplicates(
 ) -> None:
     wheel = zipped({"w-1.dist-info/METADATA": "Name: w\n", first: "1", second: "2"})
     assert bool(read(wheel, "w.whl").duplicates) is collides
+
+
+@pytest.mark.parametrize(
+    "scratch_entry",
+    [entry("./opt/run.sh.dpkg-new"), symbolic_link("./opt/w.dpkg-tmp", "../etc"), folder("./opt/w.dpkg-tmp")],
+    ids=["new file", "backup link", "backup folder"],
+)
+def test_a_debian_package_with_one_of_the_temporary_names_of_dpkg_is_refused(scratch_entry: bytes) -> None:
+    assert "temporary files" in read(debian(scratch_entry), "w.deb").incomplete
 
 
 def test_code_that_replaces_other_code_of_an_npm_package_on_a_mac_is_a_duplicate() -> None:

@@ -119,9 +119,9 @@ class ChangeReader:
         if before != now and not new.incomplete:
             name = f"{place}: {_SETTINGS_NAME}" if place else _SETTINGS_NAME
             file = ChangedFile(name=name, change=Fate.CHANGED if before else Fate.NEW)
-            self._files.append(
-                self._fill(file, before, now, None, ContainedFile(size=len(now), digest=""), places)
-            )
+            file = self._fill(file, before, now, None, ContainedFile(size=len(now), digest=""), places)
+            # One huge label must not hide the other settings without a warning.
+            self._files.append(file if file.hunks else replace(file, warnings=(_FULL,)))
 
     def finish(self, title: str) -> Change:
         findings = [*self.findings, *list_sandbox_findings()]

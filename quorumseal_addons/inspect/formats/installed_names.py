@@ -17,15 +17,10 @@ from quorumseal_addons.inspect.formats.unpacking import AmbiguousArchiveError
 
 _WHEEL_FOLDER: Final = re.compile(r"\A([^/-]*)[^/]*(\.(?:dist-info|data))(?=/|\Z)")
 _WHEEL_LIBRARY: Final = re.compile(r"[^/]*\.data/(?:purelib|platlib)/(.+)", re.DOTALL)
-_WHEEL_PLACES: Final = (
-    (re.compile(r"[^/]*\.data/(?:purelib|platlib|data/(?:.*/)?(?:site|dist)-packages)/"), ""),
-    (re.compile(r"[^/]*\.data/(?:scripts|data/(?:local/)?(?:bin|scripts))/"), "bin/"),
-    (re.compile(r"[^/]*\.data/(?:headers|data/(?:local/)?include/(?:site/)?py[^/]*/[^/]+)/"), "headers/"),
-    (re.compile(r"[^/]*\.data/data/lib64/"), "lib/"),
-    (re.compile(r"[^/]*\.data/data/"), ""),
-)
-"""The folders of a wheel that can be one folder after the installation.  ``data`` is the root of the
-environment, which contains all the others; with ``--target``, it is the folder of the libraries."""
+_WHEEL_SCHEME: Final = re.compile(r"(?:[^/]*\.data/(purelib|platlib|scripts|headers|data)/)?(.*)", re.DOTALL)
+_SCHEME_FOLDERS: Final = {"scripts": "bin/", "headers": "headers/"}
+_PLAIN_DATA_FOLDERS: Final = ("share/", "etc/")
+"""No installation scheme puts libraries, scripts or headers below these folders of an environment."""
 _VERSION: Final = re.compile(r"(?i)[-_.]?v?\d+(\.\d+)+([-+.]?(rc|beta|alpha|dev|post|[ab])[-.]?\d*)?")
 _NPM_FILE: Final = re.compile(r"[^/]+/package\.json", re.IGNORECASE)
 _MISLEADING: Final = re.compile(
@@ -71,16 +66,22 @@ def without_wheel_version(name: str) -> str:
 
 
 def find_wheel_collisions(files: Iterable[str]) -> set[str]:
-    """Return the places to which a wheel can install two files, so that their order decides which stays."""
-    places = Counter(_find_wheel_place(_fold(name)) for name in files)
-    return {place for place, count in places.items() if count > 1}
+    """Return the places to which a wheel can install two files, so that their order decides which stays.
 
-
-def _find_wheel_place(name: str) -> str:
-    for folder, place in _WHEEL_PLACES:
-        if match := folder.match(name):
-            return place + name[match.end() :]
-    return name
+    A wheel's ``data`` folder is the root of the environment, which contains the folders for libraries,
+    scripts and headers.  Their locations depend on the platform and the installer's options, so a data file
+    counts as a collision if its path merely ends with the path of such a file.
+    """
+    places, data_paths, other_paths = Counter[str](), set[str](), set[str]()
+    for match in filter(None, map(_WHEEL_SCHEME.fullmatch, map(_fold, files))):
+        scheme, path = match.groups()
+        places[_SCHEME_FOLDERS.get(scheme, "") + re.sub(r"\Alib64/", "lib/", path)] += 1
+        (data_paths if scheme == "data" else other_paths).add(path)
+    collisions = {place for place, count in places.items() if count > 1}
+    for path in data_paths:
+        if not path.startswith(_PLAIN_DATA_FOLDERS):
+            collisions |= other_paths.intersection(path[slash.end() :] for slash in re.finditer("/", path))
+    return collisions
 
 
 def find_twins(names: Iterable[str], deciding: Iterable[str]) -> set[str]:
