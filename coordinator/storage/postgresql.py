@@ -67,9 +67,9 @@ class Connections:
         @event.listens_for(engine, "begin")
         def on_begin(connection: Connection) -> None:
             if settings:
-                connection.exec_driver_sql(
-                    "; ".join(f"SET LOCAL {name} = {1000 * seconds}" for name, seconds in settings.items())
-                )
+                timeouts = (f"SET LOCAL {name} = {1000 * seconds}" for name, seconds in settings.items())
+                # A warning is the only sign that a commit's wait for the replica was canceled.
+                connection.exec_driver_sql("; ".join([*timeouts, "SET LOCAL client_min_messages = warning"]))
 
         return engine
 

@@ -14,6 +14,9 @@ from coordinator.storage.tables import papers
 _IS_SYNCHRONOUS: Final = """
     SELECT current_setting('synchronous_standby_names') <> ''
     AND current_setting('synchronous_commit') NOT IN ('off', 'local')"""
+_COUNT_REPLICAS: Final = f"""
+    SELECT count(*) FROM pg_stat_replication
+    WHERE sync_state IS DISTINCT FROM 'async' OR NOT ({_IS_SYNCHRONOUS})"""  # noqa: S608 - constants
 
 
 def is_synchronous(connection: Connection) -> bool:
@@ -24,10 +27,13 @@ def is_synchronous(connection: Connection) -> bool:
 
 
 def count_replicas(connection: Connection) -> int:
-    """Return how many replicas are connected.  Unlike their details, their number needs no privileges."""
+    """Return how many replicas are connected, without those that cannot confirm a synchronous commit.
+
+    A user without ``pg_read_all_stats`` cannot see the state of a replica, so every replica counts then.
+    """
     if connection.dialect.name != "postgresql":
         return 0
-    return int(connection.exec_driver_sql("SELECT count(*) FROM pg_stat_replication").scalar_one())
+    return int(connection.exec_driver_sql(_COUNT_REPLICAS).scalar_one())
 
 
 def force_replication(connection: Connection) -> None:

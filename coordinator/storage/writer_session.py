@@ -8,8 +8,12 @@ open transaction reads no table of the log and writes nothing, so it does not ho
 
 The log is written over a second connection.  Each transaction there first checks that the lock is still held
 on the same server (fencing), so a coordinator that has lost the lock cannot write, whatever it believes.
+
+A former primary can stay up after a failover, together with the lock on it.  With synchronous replication it
+can no longer commit a write, so the writer must commit one every few seconds (a heartbeat) to keep its role.
 """
 
+import math
 import os
 import secrets
 import socket
@@ -25,6 +29,7 @@ from coordinator.process.threads import Worker
 from coordinator.storage.engines import Engines
 from coordinator.storage.failures import CannotWriteError, StandbyError
 from coordinator.storage.postgresql import WRITE_TIMEOUTS
+from coordinator.storage.replication import force_replication, is_synchronous
 from coordinator.storage.sessions import (
     FOLLOWER_LOCK,
     PROGRAM_NAME,
@@ -44,6 +49,7 @@ _LOCK_TIMEOUTS: Final = dict.fromkeys(
 )
 """The writer counts from its last query and PostgreSQL from the answer, so the writer gives up first."""
 _RENEW_SECONDS: Final = 1.0
+_HEARTBEAT_SECONDS: Final = 2.0
 
 
 class FileSession:
@@ -100,6 +106,9 @@ class ServerSession:
         self._token: int | None = None
         """A random advisory lock that is held together with the writer's lock, and identifies its holder."""
         self._renewed_at = elapsed_clock()
+        self._heartbeat_at = -math.inf
+        self._expires_at = math.inf
+        """When the writer loses its role unless another heartbeat is replicated."""
         self._watchdog = Worker("watchdog of the database", self._cut_if_silent)
         self._warnings: list[str] = []
         event.listen(self._work_engine, "connect", self._listen_for_warnings)
@@ -108,7 +117,7 @@ class ServerSession:
     @property
     def is_writer(self) -> bool:
         """Once it is False, another coordinator may have written."""
-        return self._token is not None and not self._is_silent()
+        return self._token is not None and not self._is_silent() and elapsed_clock() < self._expires_at
 
     def try_lock(self, *, has_key: bool) -> bool:
         """Become the writer, unless another coordinator writes, or stands by and is fitter."""
@@ -126,6 +135,7 @@ class ServerSession:
                     if connection.scalar(select(func.pg_try_advisory_xact_lock(WRITER_LOCK))):
                         token = secrets.randbits(63)
                         connection.execute(select(func.pg_advisory_xact_lock(token)))
+                        self._heartbeat_at, self._expires_at = -math.inf, math.inf
                         self._token = token
         return self._token is not None
 
@@ -141,6 +151,15 @@ class ServerSession:
                 self.give_way()
                 raise StandbyError
             yield connection
+            now = elapsed_clock()
+            if now - self._heartbeat_at < _HEARTBEAT_SECONDS:
+                return
+            # Without synchronous replication, a write would prove nothing, so an idle database stays idle.
+            if synchronous := is_synchronous(connection):
+                # If replication has just become synchronous, even the first heartbeat may fail.
+                self._expires_at = min(self._expires_at, now + GIVE_UP_SECONDS)
+                force_replication(connection)
+        self._heartbeat_at, self._expires_at = now, (now + GIVE_UP_SECONDS if synchronous else math.inf)
 
     @contextmanager
     def begin_as_standby(self) -> Iterator[Connection]:

@@ -94,6 +94,13 @@ class Cluster:
         self._run("pg_basebackup", "--dbname", self.url, "--pgdata", name, "--checkpoint=fast", "--no-sync")
         return name
 
+    def dump(self) -> None:
+        self._run("pg_dump", "--format=custom", "--file=dump", self.url)
+
+    def restore_dump(self) -> None:
+        """Replace the tables in the same database."""
+        self._run("pg_restore", "--clean", "--dbname", self.url, "dump")
+
     def add_replica(self) -> None:
         self._replica = self.take_base_backup()
         (self._folder / self._replica / "standby.signal").touch()

@@ -4,6 +4,8 @@
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
+from threading import Event
+from unittest import mock
 
 import psycopg
 import pytest
@@ -11,6 +13,7 @@ from sqlalchemy import make_url
 
 from coordinator.log.rewind_detector import find_rewind
 from coordinator.process.clock import LogClock
+from coordinator.publication.documents import StatusSigner
 from coordinator.server.coordinator import running
 from coordinator.storage.sessions import WRITER_LOCK
 from coordinator.storage.storage import Storage
@@ -20,6 +23,7 @@ from tests.stage.console import FOLDER, set_up_founded, settings, type_in
 from tests.stage.desk import Desk, eventually, refuses
 
 pytestmark = pytest.mark.slow
+CANCEL_WAITS = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
 on_postgresql = pytest.mark.parametrize("database_url", ["postgresql"], indirect=True)
 for_both_roles = pytest.mark.parametrize("survivor", ["writer", "standby"])
 
@@ -58,6 +62,23 @@ def wait_until_it_serves(writer: Writer) -> None:
         return writer.is_serving and writer.run(lambda _: None).exception() is None
 
     eventually(has_answered)
+
+
+@contextmanager
+def cut_off(writer: Writer) -> Iterator[None]:
+    """Keep a coordinator away from the database, by pausing its thread at the next tick."""
+    is_paused, may_continue = Event(), Event()
+
+    def pause() -> None:
+        is_paused.set()
+        may_continue.wait()
+
+    try:
+        with mock.patch.object(writer, "_tick", pause):
+            is_paused.wait()
+            yield
+    finally:
+        may_continue.set()
 
 
 def fail_over(cluster: Cluster, writer: Writer) -> None:
@@ -152,16 +173,86 @@ def test_a_log_is_served_only_after_a_write_has_reached_the_replica(
 
 
 def test_a_commit_whose_wait_for_the_replica_is_canceled_is_not_acknowledged(
-    cluster: Cluster, replicated: Desk
+    cluster: Cluster, replicated: Desk, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """The only sign of the cancellation is a warning, which this server is configured not to send."""
+    monkeypatch.setattr("coordinator.storage.writer_session._HEARTBEAT_SECONDS", 1000)
+    cluster.query("ALTER SYSTEM SET client_min_messages = error")
     cluster.replicate_synchronously()
     cluster.stop_replica()
     answer = replicated.writer.run(lambda batch: batch.transaction.put_paper("note", "alice", b"text"))
-    cancel = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
-    eventually(lambda: cluster.query(cancel))
+    eventually(lambda: cluster.query(CANCEL_WAITS))
     with refuses("coordinator.cannot_write", "synchronous replication"):
         answer.result()
     cluster.add_replica()
+
+
+@pytest.mark.parametrize("are_waits_canceled", [False, True])
+def test_an_idle_writer_stops_signing_once_its_primary_has_lost_the_replica(
+    cluster: Cluster, replicated: Desk, monkeypatch: pytest.MonkeyPatch, are_waits_canceled: bool
+) -> None:
+    """The replica may have been promoted, and another coordinator may have logged a revocation there."""
+    cluster.replicate_synchronously()
+    replicated.release()
+    monkeypatch.setattr("coordinator.storage.writer_session.GIVE_UP_SECONDS", 3)
+    cluster.stop_replica()
+
+    with psycopg.connect(cluster.url, autocommit=True) as admin:
+
+        def has_stopped() -> bool:
+            if are_waits_canceled:
+                admin.execute(CANCEL_WAITS)
+            return not replicated.writer.is_serving
+
+        eventually(has_stopped)
+    with refuses("coordinator.standby"):
+        StatusSigner(replicated.writer).find_status()
+    monkeypatch.undo()
+    cluster.add_replica()
+    wait_until_it_serves(replicated.writer)
+
+
+def test_a_dump_that_is_restored_into_the_same_database_waits_for_the_witnesses(
+    cluster: Cluster, replicated: Desk
+) -> None:
+    cluster.dump()
+    replicated.release()
+    replicated.stop()
+    cluster.restore_dump()
+    replicated.restart(has_mark=False)
+    with refuses("log.restored"):
+        replicated.ask(version="2.0")
+
+
+@on_postgresql
+def test_a_full_vacuum_is_not_a_restore(desk: Desk) -> None:
+    desk.stop()
+    with psycopg.connect(desk.database, autocommit=True) as admin:
+        admin.execute("VACUUM FULL identity")
+    desk.restart()
+    desk.release()
+
+
+def test_a_writer_stops_when_a_standby_proves_that_entries_are_missing(
+    cluster: Cluster, replicated: Desk
+) -> None:
+    """The writer was cut off before the release, and is the first to reach the recovered database."""
+    cluster.replicate_synchronously()
+    informed, uninformed = replicated.writer, replicated.start(has_mark=False)
+    backup = cluster.take_base_backup()
+    with ExitStack() as informed_is_cut_off:
+        with cut_off(uninformed):
+            replicated.release()
+            informed_is_cut_off.enter_context(cut_off(informed))
+            cluster.recover_to(backup)
+        wait_until_it_serves(uninformed)
+        assert not uninformed.obstacles()
+    eventually(lambda: "a coordinator knows of 8" in str(find_rewind(uninformed.storage, None)))
+    replicated.writer = uninformed
+    with refuses("log.rewound", "a coordinator knows of 8"):
+        replicated.ask(version="2.0")
+    with refuses("log.rewound"):
+        StatusSigner(uninformed).find_status()
 
 
 @on_postgresql
@@ -272,6 +363,15 @@ def test_doctor_judges_the_replication_that_it_can_see(cluster: Cluster) -> None
         assert "PostgreSQL replicates synchronously" in type_in("doctor").text
         cluster.stop_replica()
         assert "none is connected" in type_in("doctor", ends=3).text
+
+
+def test_doctor_fails_if_commits_wait_for_another_replica_than_the_connected_one(cluster: Cluster) -> None:
+    set_up_founded(f"--database {cluster.url}")
+    with running(settings()):
+        cluster.query("ALTER SYSTEM SET synchronous_standby_names = 'another'")
+        cluster.query("SELECT pg_reload_conf()")
+        assert "none is connected" in type_in("doctor", ends=3).text
+        cluster.replicate_synchronously()
 
 
 def test_a_server_that_hides_its_timeline_is_served_with_a_warning(cluster: Cluster) -> None:
