@@ -63,10 +63,15 @@ def withdraw(transaction: Transaction, name: str) -> bool:
 
 def put_drafted(transaction: Transaction, proposal: Proposal, *, at: datetime) -> None:
     """Keep a proposal that nobody has signed yet, in place of the coordinator's earlier one."""
+    withdraw_drafted(transaction)
+    put(transaction, proposal.policy.digest, KeptProposal(proposal=proposal, at=cut_to_milliseconds(at)))
+
+
+def withdraw_drafted(transaction: Transaction) -> None:
+    """Remove the proposal that the operator has made, if there is one."""
     for name, kept in load_papers(transaction).proposals.items():
         if not kept.accounts:
             remove(transaction, KeptProposal, name)
-    put(transaction, proposal.policy.digest, KeptProposal(proposal=proposal, at=cut_to_milliseconds(at)))
 
 
 def read_pending(transaction: Transaction, state: LogState | None, *, at: datetime) -> Pending:

@@ -171,7 +171,10 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         awaited = names_text(awaited_signers(proposal, state), "or")
         is_new_log = proposal.policy.log.origin != state.policy.log.origin
         says = f"A new {'log' if is_new_log else 'key for the log'} waits for {awaited}"
-        yield warning(says, "They run", "quorumseal policy sign")
+        if is_new_log:
+            yield warning(says, "Each of them runs the quorumseal join line that restore printed for them.")
+        else:
+            yield warning(says, "They run", "quorumseal policy sign")
         if proposal.policy.log.key not in settings.public_log_keys():
             next_step = "Before they sign, copy it here, and add it to log_key in the settings."
             yield warning("This folder lacks that new key", next_step)

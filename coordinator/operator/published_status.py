@@ -9,9 +9,13 @@ import os
 from collections.abc import Sequence
 from contextlib import closing
 from datetime import timedelta
+from hashlib import sha256
 from pathlib import Path
+from typing import Final
 
 from coordinator.log.head import load_head
+from coordinator.log.rewind_detector import LACKED_STATUS
+from coordinator.membership.operations import withdraw_drafted
 from coordinator.publication.documents import STATUS_NAME
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.failures import RESTORE
@@ -27,6 +31,8 @@ from quorumseal.rules.state import LogState, outcomes_of
 from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.words import count_text
 
+_DESCRIPTION: Final = "the published status file"
+
 
 def is_status_file(file: Path) -> bool:
     """Return whether the operator means this file as a status file.  Its content is verified later."""
@@ -39,27 +45,42 @@ def find_status_files(settings: CoordinatorSettings, files: Sequence[Path]) -> l
     return [*filter(is_status_file, files), *filter(os.path.lexists, published)]
 
 
-def check_nothing_published_is_lost(settings: CoordinatorSettings, status_files: Sequence[Path]) -> None:
-    """Refuse a database that lacks the policy or an outcome of one of these status files."""
+def compare_with_published(
+    settings: CoordinatorSettings, files: Sequence[Path], *, forget_earlier: bool
+) -> ExplainedError | None:
+    """Return a refusal if the database lacks the policy or an outcome of a status file.
+
+    Such a file is stored in the database, where it stops every coordinator.  Each later comparison includes
+    it, and removes it once the entries are back, or if the operator gives them up with ``forget_earlier``.
+    """
     # The files are read first, because a running coordinator may publish newer ones at any time.
-    contents = {file: _read_status_file(file) for file in status_files}
-    with closing(Storage(settings.database, settings.organisation)) as storage, storage.reading() as reader:
-        head = load_head(reader)
-        for file, data in contents.items():
-            if head is None:
-                raise _incomplete(file, "the organization's policy")
-            if lost := _find_lost(_verify(file, data, head.state), head.state, reader):
-                raise _incomplete(file, lost)
+    contents = {file: _read_status_file(file) for file in find_status_files(settings, files)}
+    refusal = None
+    with closing(Storage(settings.database, settings.organisation)) as storage, storage.writing() as writer:
+        if (head := load_head(writer)) is None:
+            return _incomplete(_DESCRIPTION, "the organization's policy") if contents else None
+        compared = [(f"{_DESCRIPTION} {as_word(str(file))}", data) for file, data in contents.items()]
+        for name, data in writer.papers(LACKED_STATUS).items():
+            writer.put_paper(LACKED_STATUS, name, None)
+            if not forget_earlier:
+                compared.append((f"{_DESCRIPTION} from an earlier comparison", data))
+        for description, data in compared:
+            if lost := _find_lost(_verify(description, data, head.state), head.state, writer):
+                writer.put_paper(LACKED_STATUS, sha256(data).hexdigest(), data)
+                refusal = refusal or _incomplete(description, lost)
+        if refusal is not None:
+            withdraw_drafted(writer)
+    return refusal
 
 
 def _read_status_file(file: Path) -> bytes:
     try:
         return read_bytes(str(file), MAX_DOCUMENT_BYTES)
     except Refusal:
-        raise _unverifiable(file) from None
+        raise _unverifiable(as_word(str(file))) from None
 
 
-def _verify(file: Path, data: bytes, state: LogState) -> VerifiedStatus:
+def _verify(description: str, data: bytes, state: LogState) -> VerifiedStatus:
     # The first root is pinned because the file may be older than the current one.  Its age does not matter.
     trust = Trust(
         organisation=state.root.organisation,
@@ -71,7 +92,7 @@ def _verify(file: Path, data: bytes, state: LogState) -> VerifiedStatus:
     try:
         return open_status(data, trust)
     except Refusal:
-        raise _unverifiable(file) from None
+        raise _unverifiable(description) from None
 
 
 def _find_lost(status: VerifiedStatus, state: LogState, reader: Transaction) -> str | None:
@@ -86,20 +107,21 @@ def _find_lost(status: VerifiedStatus, state: LogState, reader: Transaction) -> 
     return None
 
 
-def _incomplete(file: Path, lost: str) -> ExplainedError:
+def _incomplete(description: str, lost: str) -> ExplainedError:
     return ExplainedError(
         "backup.behind_status",
-        f"the published status file {as_word(str(file))} contains {lost} that the database lacks",
-        "If no member has the missing entries, move that file away, repeat this command without it, "
-        "and then repeat the lost decisions at once. Otherwise, ask a member for a newer copy "
+        f"{description} contains {lost} that the database lacks",
+        "The coordinator now writes nothing, and any proposal for a new log is withdrawn. "
+        "If no member has the missing entries, move that file away, repeat this command with --no-status "
+        "instead, and then repeat the lost decisions at once. Otherwise, ask a member for a newer copy "
         "(quorumseal fetch --log FILE), and restore it:",
         command=RESTORE,
     )
 
 
-def _unverifiable(file: Path) -> ExplainedError:
+def _unverifiable(description: str) -> ExplainedError:
     return ExplainedError(
         "backup.unusable",
-        f"{as_word(str(file))} cannot be verified as a status file of this organization",
-        "Replace it with the status.json that consumers download, and repeat this command.",
+        f"{description} cannot be verified as a status file of this organization",
+        "Download the status.json that consumers get, save it under that name, and repeat this command.",
     )

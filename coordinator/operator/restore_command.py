@@ -21,7 +21,7 @@ from coordinator.operator.new_folder import (
     read_layout,
 )
 from coordinator.operator.published_status import (
-    check_nothing_published_is_lost,
+    compare_with_published,
     find_status_files,
     is_status_file,
 )
@@ -33,6 +33,7 @@ from coordinator.operator.restoration import (
     is_stopped,
     restore,
 )
+from coordinator.publication.documents import STATUS_NAME
 from coordinator.server.addresses import is_loopback
 from coordinator.server.database import check_database
 from coordinator.server.founding import origin_of
@@ -67,7 +68,9 @@ moves there, and the settings name it.
 A restored database answers only reads until every witness has confirmed that it
 has no newer entries. Without FILE, this command lists the witnesses that have
 not answered. It fails if the database lacks a policy or an outcome that is in
-the published status.json. If that file is not in publish_to, name it as a FILE.
+the published status.json, and the coordinator then writes nothing. For --new-log
+and --without, download that file and name it as a FILE, because the one in
+publish_to may be outdated.
 
 If a witness cannot be reached, or the log's key or its last entries are lost for
 good, --new-log proposes a new log to the root. Name every member's copy: what
@@ -90,6 +93,11 @@ def add_arguments(parser: ArgumentParser) -> None:
         metavar="NAME",
         help="stop waiting for this witness; if it has newer entries, its return stops the coordinator",
     )
+    parser.add_argument(
+        "--no-status",
+        action="store_true",
+        help="continue without the published status.json; a revoked release may verify again",
+    )
     add_layout_options(parser)
     add_folder_option(parser)
 
@@ -106,18 +114,21 @@ def run(arguments: Namespace) -> int:
             reason = "A new folder or database needs a backup or a copy of the log, and none was named"
             next_step = "Name one as FILE, or name the coordinator's existing folder with --folder."
             raise ExplainedError("usage.arguments", reason, next_step)
+        _require_status_file(arguments, files)
         if has_settings:
             settings = _choose_settings(folder, layout, organisation)
             if arguments.new_log:
-                _report_new_log(*_begin_in_place(settings, files), files, as_json=arguments.json)
+                begun = _begin_in_place(settings, files, no_status=arguments.no_status)
+                _report_new_log(*begun, files, as_json=arguments.json)
             else:
-                _continue_log(settings, files, arguments.without, as_json=arguments.json)
+                _continue_log(
+                    settings, files, arguments.without, no_status=arguments.no_status, as_json=arguments.json
+                )
         elif arguments.new_log:
-            _report_new_log(
-                *_begin_in_new_folder(folder, organisation, layout, files), files, as_json=arguments.json
-            )
+            begun = _begin_in_new_folder(folder, organisation, layout, files, no_status=arguments.no_status)
+            _report_new_log(*begun, files, as_json=arguments.json)
         else:
-            named = " ".join(map(as_word, arguments.files))
+            named = " ".join(map(as_word, _with_status_file(files)))
             raise ExplainedError(
                 "usage.settings",
                 f"{as_word(str(folder.path))} has no settings, and no key for the log",
@@ -125,6 +136,28 @@ def run(arguments: Namespace) -> int:
                 command=f"quorumseal coordinator restore {named} --new-log --address HOST",
             )
     return Exit.DONE
+
+
+def _require_status_file(arguments: Namespace, files: Sequence[Path]) -> None:
+    """Refuse to give up entries unless the operator names the status file, or explicitly does without it."""
+    if not (arguments.new_log or arguments.without) or arguments.no_status or any(map(is_status_file, files)):
+        return
+    words = [*_with_status_file(files), *(["--new-log"] if arguments.new_log else [])]
+    for option in ("without", "address", "listen", "database", "publish_to", "passphrase_file"):
+        given = getattr(arguments, option) or []
+        for value in given if isinstance(given, list) else [given]:
+            words += [f"--{option.replace('_', '-')}", str(value)]
+    raise ExplainedError(
+        "usage.arguments",
+        "Nothing was changed: without the published status.json, a lost revocation could go unnoticed",
+        "If you cannot get that file, add --no-status. Otherwise, download it from where consumers get it, "
+        "save it in this directory, and run:",
+        command=f"quorumseal coordinator restore {' '.join(map(as_word, words))}",
+    )
+
+
+def _with_status_file(files: Sequence[Path]) -> list[str]:
+    return [*map(str, files), *([] if any(map(is_status_file, files)) else [STATUS_NAME])]
 
 
 def _backups_and_copies(files: Sequence[Path]) -> list[Path]:
@@ -160,14 +193,15 @@ def _restore_in_place(
 
 
 def _begin_in_place(
-    settings: CoordinatorSettings, files: Sequence[Path]
+    settings: CoordinatorSettings, files: Sequence[Path], *, no_status: bool
 ) -> tuple[CoordinatorSettings, Restored]:
     """The high-water mark stays: it holds until the root has given up what the old log lacks."""
     check_stopped(settings)
     restored = _restore_in_place(settings, files, has_key=False)
     restored.require_state()
     with _explaining(restored, "no new log was proposed"):
-        check_nothing_published_is_lost(settings, find_status_files(settings, files))
+        if refusal := compare_with_published(settings, files, forget_earlier=no_status):
+            raise refusal
     # The former key stays in the settings if it is there: the root may prefer to wait for the lost entries.
     kept = [each for each in settings.log_key if not settings.is_missing(each)]
     change_setting(settings.folder, "log_key", [*kept, make_log_key(settings)])
@@ -177,7 +211,7 @@ def _begin_in_place(
 
 
 def _begin_in_new_folder(
-    folder: Folder, organisation: str, layout: Layout, files: Sequence[Path]
+    folder: Folder, organisation: str, layout: Layout, files: Sequence[Path], *, no_status: bool
 ) -> tuple[CoordinatorSettings, Restored]:
     with making_folder(folder, organisation, layout) as settings:
         if layout.database is not None:
@@ -185,7 +219,8 @@ def _begin_in_new_folder(
         restored = restore(settings, _backups_and_copies(files), has_key=False)
         restored.require_state()
         try:
-            check_nothing_published_is_lost(settings, find_status_files(settings, files))
+            if loss := compare_with_published(settings, files, forget_earlier=no_status):
+                raise loss
         except ExplainedError as refusal:
             refusal.lead = "No new log was proposed"
             raise
@@ -211,15 +246,21 @@ def _explaining(restored: Restored, consequence: str) -> Iterator[None]:
 
 
 def _continue_log(
-    settings: CoordinatorSettings, files: Sequence[Path], without: Sequence[str], *, as_json: bool
+    settings: CoordinatorSettings,
+    files: Sequence[Path],
+    without: Sequence[str],
+    *,
+    no_status: bool,
+    as_json: bool,
 ) -> None:
     restored = _restore_in_place(settings, files)
     with (
         _explaining(restored, "the coordinator cannot go on"),
         closing(Storage(settings.database, settings.organisation)) as storage,
     ):
+        if refusal := compare_with_published(settings, files, forget_earlier=no_status):
+            raise refusal
         check_database(settings, storage)
-        check_nothing_published_is_lost(settings, find_status_files(settings, files))
         if without:
             continue_without(storage, without)
         with storage.reading() as transaction:
@@ -233,7 +274,7 @@ def _continue_log(
         screen.add(text)
     if without:
         screen.say(Mark.WARNING, f"The coordinator no longer waits for {names_text(without)}. {_RISK}")
-        _warn_if_not_compared(screen, settings, files)
+        _warn_if_not_compared(screen, files)
     if awaited:
         _draw_wait(screen, folder, awaited)
     if is_stopped(settings):
@@ -250,23 +291,24 @@ def _draw_wait(screen: Screen, folder: Folder, awaited: Sequence[str]) -> None:
     )
     screen.line()
     screen.command(
-        "If a witness cannot be reached, stop the coordinator and propose a new log to the root:",
-        folder.command("coordinator restore --new-log"),
+        "If a witness cannot be reached, download the status.json that consumers get into this directory, "
+        "stop the coordinator, and propose a new log to the root:",
+        folder.command("coordinator restore status.json --new-log"),
     )
     # Naming one of several witnesses here would suggest giving up on that one.
     name = as_word(awaited[0]) if len(awaited) == 1 else "NAME"
     screen.command(
         f"If the root cannot be reached either, continue without that witness. {_RISK}",
-        folder.command(f"coordinator restore --without {name}"),
+        folder.command(f"coordinator restore status.json --without {name}"),
     )
     screen.line()
 
 
-def _warn_if_not_compared(screen: Screen, settings: CoordinatorSettings, files: Sequence[Path]) -> None:
-    if not find_status_files(settings, files):
+def _warn_if_not_compared(screen: Screen, files: Sequence[Path]) -> None:
+    if not any(map(is_status_file, files)):
         screen.say(
             Mark.WARNING,
-            "No published status.json was found, so a lost revocation could go unnoticed. "
+            "You did not name the published status.json, so a lost revocation could go unnoticed. "
             "If you can download that file, repeat this command and name it too.",
         )
 
@@ -286,7 +328,8 @@ def _report_new_log(
     )
     screen.say(Mark.WARNING, f"Whatever happened after {time_text(state.ledger.at)} is given up with it.")
     screen.add("If a member's copy is missing, run this again with it before anybody signs.")
-    _warn_if_not_compared(screen, settings, files)
+    screen.add("Requests that were open must be made again in the new log.")
+    _warn_if_not_compared(screen, files)
     for text in _former_text(restored):
         screen.add(text)
     if all(map(is_loopback, settings.address.split(","))):

@@ -39,5 +39,5 @@ def other_log_key(settings: CoordinatorSettings) -> ExplainedError:
         "coordinator.log_key",
         f"This folder lacks the key of that log: it is another {settings.organisation}'s, or has another key",
         "Check database and log_key in the settings. If the key is lost for good:",
-        command="quorumseal coordinator restore FILE --new-log",
+        command="quorumseal coordinator restore FILE status.json --new-log",
     )

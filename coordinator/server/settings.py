@@ -103,7 +103,7 @@ class CoordinatorSettings(Value):
                 "usage.settings",
                 f"The log's key {as_word(self.source_of(log_key))} is not there",
                 "Put your copy back, or correct log_key in the settings. If it is lost for good:",
-                command="quorumseal coordinator restore FILE --new-log",
+                command="quorumseal coordinator restore FILE status.json --new-log",
             )
         return self.source_of(log_key)
 

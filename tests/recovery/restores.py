@@ -113,7 +113,7 @@ def _let_absent_member_get_ahead(organization: Organization) -> Literal["request
 
 def _continue_without(organization: Organization, name: str) -> None:
     organization.tell(f"The operator continues without {name}.", "restore --without")
-    organization.run(OPERATOR, f"coordinator restore --without {name}")
+    organization.run(OPERATOR, f"coordinator restore ../{CONSUMER}/status.json --without {name}")
     _wait_until(
         lambda: organization.attempt(organization.model.available[0], "fetch --status").exit == 0,
         f"The coordinator still waits for {name}.",
@@ -150,7 +150,7 @@ def _start_new_log_in_place(organization: Organization, *, has_lost_entries: boo
     situation = "new log that drops an absent member's entries" if has_lost_entries else "new log"
     organization.tell("The operator proposes a new log instead of waiting.", situation)
     organization.machines.stop_coordinator()
-    organization.run(OPERATOR, "coordinator restore --new-log")
+    organization.run(OPERATOR, f"coordinator restore ../{CONSUMER}/status.json --new-log")
     organization.machines.start_coordinator()
     # This is the one kind of proposal that --yes may sign without its name.
     for member in (root_quorum := organization.choose_root_quorum()):

@@ -21,6 +21,7 @@ from coordinator.writer.writer import Writer
 from tests.stage.cluster import Cluster, running_cluster, running_pooler
 from tests.stage.console import FOLDER, set_up_founded, settings, type_in
 from tests.stage.desk import Desk, eventually, refuses
+from tests.stage.keys import key
 
 pytestmark = pytest.mark.slow
 CANCEL_WAITS = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
@@ -122,7 +123,7 @@ def test_each_asynchronous_failover_waits_for_new_answers_from_the_witnesses(
         with refuses("log.restored", "alice"):
             replicated.ask(version=version)
         for name in ("alice", "bob", "carol"):
-            replicated.writer.hear(f"acme/{name}", None, replicated.state.size)
+            replicated.writer.hear(key(f"{name}/witness").id, None, replicated.state.size)
         replicated.release(version)
 
 

@@ -15,7 +15,7 @@ from quorumseal.proofs.log.note import Checkpoint, sign_checkpoint
 from quorumseal.wire.link import LogPage
 from tests.stage.desk import Desk, eventually, refuses
 from tests.stage.documents import DAY
-from tests.stage.keys import secret
+from tests.stage.keys import key, secret
 from tests.stage.office import witnessed_log
 
 ORIGIN = "log.acme.example/1"
@@ -48,7 +48,7 @@ def hear_every_witness(desk: Desk, size: int) -> None:
     with refuses("log.restored"):
         desk.ask(version="2.0")
     for name in ("alice", "bob", "carol"):
-        desk.writer.hear(f"acme/{name}", ORIGIN, size)
+        desk.writer.hear(key(f"{name}/witness").id, ORIGIN, size)
 
 
 def test_the_mark_stops_all_entries_until_the_lost_end_is_back(desk: Desk) -> None:
@@ -113,12 +113,12 @@ def test_a_log_that_was_lost_whole_is_not_begun_again(desk: Desk, tmp_path: Path
 
 def test_a_restored_database_without_its_mark_waits_while_a_witness_may_know_more(desk: Desk) -> None:
     set_back(desk, loses_mark=True)
-    desk.writer.hear("acme/bob", ORIGIN, 2)
-    desk.writer.hear("acme/carol", None, 0)
-    desk.writer.hear("acme/alice", ORIGIN, 8)
+    desk.writer.hear(key("bob/witness").id, ORIGIN, 2)
+    desk.writer.hear(key("carol/witness").id, None, 0)
+    desk.writer.hear(key("alice/witness").id, ORIGIN, 8)
     with refuses("log.restored", "alice"):
         desk.ask(version="2.0")
-    desk.writer.hear("acme/alice", ORIGIN, 2)
+    desk.writer.hear(key("alice/witness").id, ORIGIN, 2)
     desk.ask(version="2.0")
     desk.mark.unlink()
     desk.restart()
@@ -129,7 +129,7 @@ def test_it_waits_for_the_last_witness_who_may_know_of_a_veto_whatever_their_thr
     desk.change(log=witnessed_log(threshold=2))
     set_back(desk, loses_mark=True)
     for name in ("alice", "bob"):
-        desk.writer.hear(f"acme/{name}", ORIGIN, 2)
+        desk.writer.hear(key(f"{name}/witness").id, ORIGIN, 2)
     with refuses("log.restored", "carol"):
         desk.ask(version="2.0")
 
@@ -137,7 +137,7 @@ def test_it_waits_for_the_last_witness_who_may_know_of_a_veto_whatever_their_thr
 def test_answers_outlast_a_restart_but_not_a_second_restore(desk: Desk, tmp_path: Path) -> None:
     set_back(desk, loses_mark=True)
     for name in ("alice", "bob"):
-        desk.writer.hear(f"acme/{name}", ORIGIN, 2)
+        desk.writer.hear(key(f"{name}/witness").id, ORIGIN, 2)
     with refuses("log.restored", "answered: carol"):
         desk.ask(version="2.0")
     desk.restart()

@@ -1,16 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """A restore while a witness is away neither splits the log nor forgets what was published."""
 
+import re
 import shutil
 from collections.abc import Callable
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import pytest
 
 from coordinator.server.coordinator import running
 from tests.stage.console import FOLDER, copy_log, set_up_founded, settings, type_in, vouch_for
-from tests.stage.desk import eventually
+from tests.stage.desk import eventually, refuses
 from tests.stage.office import Office
 from tests.stage.team import OPERATOR, Team
 
@@ -39,11 +40,11 @@ def test_a_copy_does_not_end_the_wait_and_a_new_log_survives_the_absent_witnesss
     restore_while_carol_is_away(team)
     shown = team.run(OPERATOR, "coordinator restore").text
     assert "These witnesses have not answered: carol." in shown
-    assert "restore --new-log" in shown
-    assert "restore --without carol" in shown
+    assert "restore status.json --new-log" in shown
+    assert "restore status.json --without carol" in shown
 
     team.stop()
-    invitations = team.run(OPERATOR, "coordinator restore --new-log --json").json["invitations"]
+    invitations = team.run(OPERATOR, "coordinator restore --new-log --no-status --json").json["invitations"]
     team.serve()
     for name in ("alice", "bob"):
         team.run(name, f"join {invitations[name]} --yes")
@@ -55,18 +56,66 @@ def test_a_copy_does_not_end_the_wait_and_a_new_log_survives_the_absent_witnesss
 
 def test_a_running_coordinator_continues_without_a_named_witness_after_a_warning(team: Team) -> None:
     restore_while_carol_is_away(team)
-    assert team.run(OPERATOR, "coordinator restore --without bob", ends=2).code == "usage.arguments"
-    shown = team.run(OPERATOR, "coordinator restore --without carol").text
+    assert (
+        team.run(OPERATOR, "coordinator restore --no-status --without bob", ends=2).code == "usage.arguments"
+    )
+    shown = team.run(OPERATOR, "coordinator restore --no-status --without carol").text
     assert "the coordinator stops when that witness returns" in shown
     team.run("bob", f"start widget@2.0 {team.build('2.0')} --yes")
+
+
+def test_a_new_log_is_offered_when_nobody_has_the_entries_that_the_high_water_mark_knows() -> None:
+    office = set_up_founded()
+    type_in("coordinator backup before")
+    office.release("2.0")
+    type_in(f"coordinator restore {copy_log(office, 'after.parcel')}")
+    vouch_for(settings().database)
+    with running(settings()) as coordinator:
+        eventually(lambda: coordinator.health().is_serving)
+    shutil.rmtree(STATUS.parent, ignore_errors=True)
+
+    refused = type_in("coordinator restore before", ends=3)
+
+    assert "high-water mark" in refused.text
+    assert "--new-log" in refused.text
+    assert "must be made again" in type_in("coordinator restore --new-log --no-status").text
 
 
 def test_a_witness_is_left_out_of_one_wait_only() -> None:
     set_up_founded()
     type_in("coordinator backup first")
-    assert type_in("coordinator restore first --without carol --json").json["awaited"] == ["alice", "bob"]
+    assert type_in("coordinator restore first --no-status --without carol --json").json["awaited"] == [
+        "alice",
+        "bob",
+    ]
     type_in("coordinator backup second")
     assert type_in("coordinator restore second --json").json["awaited"] == ["alice", "bob", "carol"]
+
+
+def test_the_answer_of_a_stolen_key_does_not_count_for_the_key_that_replaced_it(team: Team) -> None:
+    team.found().run(OPERATOR, "coordinator backup monday.backup")
+    theft = datetime.now(UTC).isoformat()
+    team.run("alice", "key block carol --why stolen --yes")
+    [join] = re.findall("quorumseal (join .*)", team.run("bob", "key block carol --yes").out)
+    joined = team.run("carol-new", f"{join} --new-key --no-passphrase --no-at-login --yes")
+    [new_key] = re.findall(r"your key (\S+)", joined.text)
+    team.run("alice", f"policy sign --since {theft} --key {new_key} --yes")
+    team.sign_proposal("bob")
+    team.run("alice", "list")
+    team.stop()
+    (team.machine(OPERATOR) / FOLDER / "high-water-mark").unlink()
+    shutil.rmtree(team.machine(OPERATOR) / STATUS.parent, ignore_errors=True)
+    team.run(OPERATOR, "coordinator restore monday.backup")
+    team.serve()
+
+    def awaited() -> list[str]:
+        return list(team.run(OPERATOR, "coordinator restore --json").json["awaited"])
+
+    team.run("carol", "list")  # The thief has carol's old laptop.
+    eventually(lambda: awaited() == ["alice", "bob"])
+
+    team.run(OPERATOR, f"coordinator restore {team.carry_log('alice', OPERATOR)}")
+    assert awaited() == ["alice", "bob", "carol"]
 
 
 def revoke(office: Office) -> None:
@@ -96,7 +145,7 @@ def publish_and_lose(decide: Callable[[Office], None]) -> None:
     settings().high_water_mark.unlink()
 
 
-@pytest.mark.parametrize("choice", ["", "--new-log", WITHOUT_ANYONE])
+@pytest.mark.parametrize("choice", ["", "--no-status --new-log", f"{STATUS} {WITHOUT_ANYONE}"])
 @pytest.mark.parametrize(
     ("decide", "lost"),
     [(revoke, "1 revocation or hold"), (release, "1 release"), (change_policy, "a policy")],
@@ -120,13 +169,75 @@ def test_a_downloaded_status_file_is_compared_when_the_whole_folder_is_lost() ->
     shutil.rmtree(FOLDER)
     assert type_in("coordinator restore before status.json --new-log", ends=3).code == "backup.behind_status"
     assert not FOLDER.exists()
-    assert "No published status.json was found" in type_in("coordinator restore before --new-log").text
+    assert "could go unnoticed" in type_in("coordinator restore before --new-log --no-status").text
+
+
+@pytest.mark.parametrize("choice", ["--new-log", WITHOUT_ANYONE])
+def test_giving_up_on_a_witness_needs_a_named_status_file_before_anything_changes(choice: str) -> None:
+    set_up_founded()
+    type_in("coordinator backup first")
+    type_in("coordinator restore first")
+    before = settings()
+
+    refused = type_in(f"coordinator restore {choice}", ends=2)
+
+    assert f"quorumseal coordinator restore status.json {choice}" in refused.err
+    assert settings() == before
+    assert type_in("coordinator restore --json").json["awaited"] == ["alice", "bob", "carol"]
+
+
+def lose_a_revocation_behind_a_stale_status_file() -> None:
+    """Leave the operator with the true status.json, and with stale.json, which lacks the revocation."""
+    office = set_up_founded()
+    type_in("coordinator backup before")
+    for name in ("stale.json", "status.json"):
+        with running(settings()):
+            eventually(STATUS.exists)
+        STATUS.rename(name)
+        if name == "stale.json":
+            revoke(office)
+            type_in(f"coordinator restore {copy_log(office, 'after.parcel')}")
+            vouch_for(settings().database)
+    settings().high_water_mark.unlink()
+
+
+def test_a_failed_comparison_stops_a_running_coordinator_until_the_entries_are_back() -> None:
+    lose_a_revocation_behind_a_stale_status_file()
+    type_in(f"coordinator restore before stale.json {WITHOUT_ANYONE}")
+    with running(settings()) as coordinator:
+        eventually(lambda: not coordinator.writer.obstacles())
+        assert type_in("coordinator restore status.json", ends=3).code == "backup.behind_status"
+        eventually(coordinator.writer.find_reason_not_to_sign)
+
+    # Neither a restart nor an older status file makes it forget.
+    assert type_in("coordinator restore stale.json", ends=3).code == "backup.behind_status"
+    with refuses("log.rewound"), running(settings()):
+        pass
+    assert "a published status file contains" in type_in("doctor", ends=3).text
+
+    type_in(f"coordinator restore after.parcel status.json {WITHOUT_ANYONE}")
+    with running(settings()) as coordinator:
+        eventually(lambda: not coordinator.writer.obstacles())
+
+
+def test_a_failed_comparison_withdraws_the_proposal_for_a_new_log() -> None:
+    lose_a_revocation_behind_a_stale_status_file()
+    type_in("coordinator restore before stale.json --new-log")
+    assert "A new log waits" in type_in("doctor", ends=3).text
+
+    assert type_in("coordinator restore status.json --new-log", ends=3).code == "backup.behind_status"
+    assert "A new log waits" not in type_in("doctor", ends=3).text
+
+    assert "could go unnoticed" in type_in("coordinator restore --new-log --no-status").text
+    shown = type_in("doctor", ends=3).text
+    assert "quorumseal join" in shown
+    assert "a published status file contains" not in shown
 
 
 def test_a_status_file_that_cannot_be_verified_is_refused() -> None:
     publish_and_lose(revoke)
     STATUS.write_bytes(STATUS.read_bytes()[:-9])
-    assert type_in(f"coordinator restore before {WITHOUT_ANYONE}", ends=3).code == "backup.unusable"
+    assert type_in(f"coordinator restore before {STATUS} {WITHOUT_ANYONE}", ends=3).code == "backup.unusable"
 
 
 @pytest.mark.parametrize("words", ["--folder empty", "--new-log --folder empty", "--database new.db"])

@@ -94,7 +94,9 @@ def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_i
     shutil.rmtree(team.machine(OPERATOR))
 
     copies = " ".join(team.carry_log(name, "new") for name in ("alice", "bob", "carol"))
-    shown = team.run("new", f"coordinator restore {copies} --new-log --address {free_address()}").out
+    shown = team.run(
+        "new", f"coordinator restore {copies} --new-log --no-status --address {free_address()}"
+    ).out
     team.serve("new")
     for line, name in re.findall(r"quorumseal (join (\w+)@\S+)", shown):
         team.run(name, f"{line} --yes")

@@ -62,8 +62,8 @@ def take_another_key(_: Office) -> None:
         (lambda _: execute("DROP TABLE papers"), "coordinator.incomplete", "restore FILE"),
         (lambda _: execute("CREATE TABLE log_head (size)"), "coordinator.database_format", ""),
         (lambda _: take_database_of("other"), "coordinator.other_organisation", ""),
-        (lambda _: (FOLDER / "log.key").unlink(), "usage.settings", "restore FILE --new-log"),
-        (take_another_key, "coordinator.log_key", "restore FILE --new-log"),
+        (lambda _: (FOLDER / "log.key").unlink(), "usage.settings", "restore FILE status.json --new-log"),
+        (take_another_key, "coordinator.log_key", "restore FILE status.json --new-log"),
     ],
 )
 def test_a_database_that_it_cannot_go_on_with_is_refused_with_the_command_that_helps(
@@ -123,7 +123,9 @@ def test_a_log_that_another_key_signs_does_not_get_into_an_empty_database() -> N
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("words", ["backup", "first.parcel --database new.db", "first.parcel --new-log"])
+@pytest.mark.parametrize(
+    "words", ["backup", "first.parcel --database new.db", "first.parcel --new-log --no-status"]
+)
 def test_a_running_coordinators_database_and_key_are_not_replaced(words: str) -> None:
     set_up_founded()
     before = settings()
@@ -144,8 +146,8 @@ def test_a_running_coordinators_database_and_key_are_not_replaced(words: str) ->
         ("first.parcel others", "usage.arguments"),
         ("others others", "usage.arguments"),
         ("others", "coordinator.other_organisation"),
-        ("others --new-log --folder empty", "backup.unusable"),
-        ("cut --new-log --folder empty", "parcel.damaged"),
+        ("others --new-log --no-status --folder empty", "backup.unusable"),
+        ("cut --new-log --no-status --folder empty", "parcel.damaged"),
     ],
 )
 def test_a_refused_restore_changes_nothing(words: str, code: str) -> None:
@@ -166,7 +168,9 @@ def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_folder_le
     else:
         copy_log(office_of_yesterday(), "first.parcel")
     place = "" if is_folder_left else "--listen 127.0.0.1:0"
-    lines = type_in(f"coordinator restore first.parcel --new-log {place} --json").json["invitations"]
+    lines = type_in(f"coordinator restore first.parcel --new-log --no-status {place} --json").json[
+        "invitations"
+    ]
     assert list(lines) == ["alice", "bob", "carol", "dan", "rita", "ci"]
     with running(settings()) as coordinator:
         assert coordinator.health().is_serving

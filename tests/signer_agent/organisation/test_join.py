@@ -102,7 +102,9 @@ def test_a_home_that_has_joined_moves_to_a_new_log_and_keeps_its_root(team: Team
     team.stop()
     assert "can change everything" in team.run("bob", "policy show").text
     place = f"--address {team.address} --listen {team.address}"
-    lines = team.run("next", f"coordinator restore log --new-log {place} --json").json["invitations"]
+    lines = team.run("next", f"coordinator restore log --new-log --no-status {place} --json").json[
+        "invitations"
+    ]
     team.serve("next")
     assert "The old log ends" in team.run("alice", f"join {lines['alice']} --yes").text
     assert team.run("bob", f"join {lines['bob']} --yes --json").json["adopted"]
@@ -120,7 +122,9 @@ def test_a_newcomer_who_has_not_yet_read_that_they_are_listed_can_follow_a_new_l
     team.run("bob", f"fetch --log {team.machine('next')}/log")
     team.stop()
     place = f"--address {team.address} --listen {team.address}"
-    lines = team.run("next", f"coordinator restore log --new-log {place} --json").json["invitations"]
+    lines = team.run("next", f"coordinator restore log --new-log --no-status {place} --json").json[
+        "invitations"
+    ]
     team.serve("next")
 
     assert team.run("dave", f"join {lines['dave']} --yes --json").json["listed"]
@@ -131,7 +135,9 @@ def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(
     team.run("bob", "key block carol --yes")  # no outcome, so the proposal itself does not betray its loss
     team.stop()
     place = f"--address {team.address} --listen {team.address}"
-    lines = team.run("next", f"coordinator restore short --new-log {place} --json").json["invitations"]
+    lines = team.run("next", f"coordinator restore short --new-log --no-status {place} --json").json[
+        "invitations"
+    ]
     team.serve("next")
     for line in (f"join {lines['bob']} --yes", "policy sign --yes"):
         refused = team.run("bob", line, ends=3)
@@ -140,7 +146,9 @@ def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(
     team.run("bob", "fetch --log log.parcel")
     team.give("next", team.machine("bob") / "log.parcel")
     team.stop("next")
-    lines = team.run("next", "coordinator restore log.parcel --new-log --json").json["invitations"]
+    lines = team.run("next", "coordinator restore log.parcel --new-log --no-status --json").json[
+        "invitations"
+    ]
     team.serve("next")
     team.run("bob", f"join {lines['bob']} --yes")
     assert team.run("alice", f"join {lines['alice']} --yes --json").json["adopted"]

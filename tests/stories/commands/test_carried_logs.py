@@ -57,7 +57,7 @@ def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replace
     team.stop("twin")
 
     place = f"--address {team.address} --listen {team.address}"
-    restore = f"coordinator restore {team.carry_log('bob', 'new')} --new-log {place} --json"
+    restore = f"coordinator restore {team.carry_log('bob', 'new')} --new-log --no-status {place} --json"
     lines = team.run("new", restore).json["invitations"]
     team.serve("new")
     for name in ("alice", "bob", "carol"):

@@ -322,6 +322,7 @@ complete -c quorumseal -n '__quorumseal_after "coordinator backup *"' -l json -d
 complete -c quorumseal -n '__quorumseal_after "coordinator restore *"' -F
 complete -c quorumseal -n '__quorumseal_after "coordinator restore *"' -l new-log -d 'go on in a new log, with a new key'
 complete -c quorumseal -n '__quorumseal_after "coordinator restore *"' -l without -x -d 'stop waiting for this witness; if it has newer entries, its return stops the coordinator'
+complete -c quorumseal -n '__quorumseal_after "coordinator restore *"' -l no-status -d 'continue without the published status.json; a revoked release may verify again'
 complete -c quorumseal -n '__quorumseal_after "coordinator restore *"' -l address -x -d 'where colleagues reach it; the port is 7443 if left out'
 complete -c quorumseal -n '__quorumseal_after "coordinator restore *"' -l listen -x -d 'default: the address'"'"'s port'
 complete -c quorumseal -n '__quorumseal_after "coordinator restore *"' -l database -x -d 'postgresql://USER@HOST/NAME; default: a file'
