@@ -69,27 +69,44 @@ def test_correcting_since_also_corrects_the_earlier_keys_that_were_revoked_with_
     assert review(office, theft, revoke=fingerprints("carol/2")).void == ("widget@1.1",)
 
 
-def test_unblocking_by_name_revokes_a_key_that_its_owner_reported_stolen() -> None:
+@pytest.mark.parametrize("reporter", ["carol", "carol/spare"], ids=["the owner", "the thief"])
+def test_keys_are_unblocked_only_by_fingerprint_after_one_of_them_reported_a_theft(reporter: str) -> None:
+    """The log cannot tell which of Carol's two keys the thief has, so the draft must not guess."""
     office = GovernedOffice()
     office.grant(SPARE)
-    office.block("carol", "carol alice", keys=key_ids("carol/spare"))
+    reported = "carol/spare" if reporter == "carol" else "carol"
+    office.block("carol", f"{reporter} dan", keys=key_ids(reported))
+    office.block("carol", "alice bob")
     assert "by name" in refusal_of(lambda: office.wish(unblock=names("carol")))
-    assert unblocks_of(office.wish(unblock=fingerprints("carol/spare")).policy) == key_ids("carol/spare")
 
-    office.block("carol", "dan rita")
-    policy = office.wish(unblock=names("carol")).policy
+    policy = office.wish(unblock=fingerprints("carol carol/witness")).policy
     assert unblocks_of(policy) == key_ids("carol carol/witness")
     assert {revoked.id for revoked in policy.revoked_keys} == key_ids("carol/spare")
 
 
-def test_a_second_theft_leaves_the_first_revocation_alone() -> None:
+def test_a_later_theft_leaves_the_first_revocation_alone() -> None:
     office = GovernedOffice()
     office.release("1.0")
+    first_head = office.state.ledger.head
     office.wait(DAY)
     office.grant(enrolment("carol/2"), revoke=names("carol"), since=office.now)
+    office.release("1.1", by="alice carol/2")
+    office.wait(DAY)
     office.block("carol", "alice bob")
-    revoked = good_until(office, since=office.now - 2 * DAY)
-    assert (revoked[key("carol").id], revoked[key("carol/2").id]) == (office.state.ledger.head, FIRST_HEAD)
+    revoked = good_until(office, since=office.now)
+    assert (revoked[key("carol").id], revoked[key("carol/2").id]) == (first_head, office.state.ledger.head)
+
+
+def test_a_thief_cannot_protect_a_release_by_having_the_stolen_key_revoked_too_late() -> None:
+    office = GovernedOffice()
+    office.release("1.0")
+    theft = office.now + HOUR
+    office.wait(DAY)
+    office.release("1.1")
+    office.wait(HOUR)
+    office.grant(enrolment("carol/2"), revoke=names("carol"), since=office.now)
+    office.block("carol", "alice bob")
+    assert review(office, theft).void == ("widget@1.1",)
 
 
 def test_a_stolen_passkey_revokes_only_itself() -> None:

@@ -24,7 +24,7 @@ from quorumseal.value import replace
 from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer, reread
 from tests.rules.attempts import attempt
 from tests.stage.documents import START, need, revoked_keys, sign, signer
-from tests.stage.keys import key, secret
+from tests.stage.keys import key, key_ids, secret
 from tests.stage.office import POLICY, ROOT, TERMS, Office, founding, witnessed_log
 from tests.stage.table import for_each_row
 
@@ -176,12 +176,12 @@ def test_a_blocked_key_still_counts_for_the_root() -> None:
     ("resolution", "expected"),
     [
         ({}, "proposal.unsigned"),
-        ({"revoked_keys": revoked_keys("carol")}, OK),
-        ({"notes": replace(TERMS, unblocks=frozenset({key("carol").id})).to_json()}, OK),
+        ({"revoked_keys": revoked_keys("carol")}, "proposal.unsigned"),
+        ({"notes": replace(TERMS, unblocks=key_ids("carol carol/witness")).to_json()}, OK),
     ],
     ids=["ignored", "revoked", "unblocked"],
 )
-def test_a_blocked_key_cannot_complete_its_own_rotation_while_the_block_is_ignored(
+def test_a_blocked_key_cannot_complete_its_own_rotation_unless_the_policy_unblocks_it(
     resolution: dict[str, Any], expected: str
 ) -> None:
     """Alice signed a rotation that a thief had proposed, and the stolen key was blocked afterward."""
@@ -191,6 +191,26 @@ def test_a_blocked_key_cannot_complete_its_own_rotation_while_the_block_is_ignor
     rotation = office.propose("alice carol carol/2", root, signers=signers, **resolution)
     office.block("carol", "dan rita")
     assert attempt(office, office.adopt, rotation) == expected
+
+
+@pytest.mark.parametrize(
+    ("dans_keys", "revoked", "expected"),
+    [
+        ("dan/2", "dan dan/spare", "proposal.unsigned"),
+        ("dan", "", "proposal.unsigned"),
+        ("dan", "dan/spare", OK),
+    ],
+    ids=["adds a key", "drops a blocked key", "only revokes"],
+)
+def test_a_blocked_key_cannot_help_another_signer_to_escape_a_block(
+    dans_keys: str, revoked: str, expected: str
+) -> None:
+    office = Office()
+    signers = tuple(signer(dans_keys, "security") if old.name == "dan" else old for old in POLICY.signers)
+    proposal = office.propose("alice carol", signers=signers, revoked_keys=revoked_keys(revoked))
+    office.block("carol", "alice bob")
+    office.block("dan", "alice bob")
+    assert attempt(office, office.adopt, proposal) == expected
 
 
 def test_a_block_ends_only_with_a_policy_that_unblocks_the_key() -> None:

@@ -174,6 +174,33 @@ def test_a_full_review_can_approve_a_new_request_after_a_dropped_rejection(
     assert "rejection" not in approved.run("carol", "list").text
 
 
+def test_canceling_a_request_in_the_objectors_name_does_not_erase_a_dropped_veto(approved: People) -> None:
+    drop_rejection(approved, "carol")
+    end_request(approved, "policy change")
+    approved.office.ask("ci", on_behalf_of="carol")
+    approved.run("carol", "reject widget@1.0 --why Malware. --yes")
+    approved.run("carol", "list")
+    approved.office.approve(approved.office.ask("rita"), "alice dan")
+    assert "never reached the log, and it was APPROVED" in approved.run("carol", "list").text
+
+
+def test_approving_a_fixed_build_keeps_the_dropped_veto_of_the_bad_one(people: People) -> None:
+    def request_build(content: bytes) -> None:
+        people.build(content)
+        people.run("rita", f"start widget@1.0 {ARTIFACT} LICENSE --yes")
+
+    people.build(b"MIT", "LICENSE")
+    request_build(b"evil")
+    drop_rejection(people, "carol")
+    end_request(people, "policy change")
+    request_build(GOOD)
+    people.run("carol", "approve widget@1.0 --despite rejected-by-you --why Fixed. --yes")
+    assert "Reject the open request" not in people.run("carol", "list").text
+    end_request(people, "cancellation")
+    request_build(b"evil")
+    assert "carol rejected these files" in people.refused("carol", "approve widget@1.0 --yes").text
+
+
 @pytest.mark.parametrize("who", ["carol", "rita"], ids=["veto", "cancellation"])
 def test_a_logged_rejection_of_the_resumed_request_replaces_the_dropped_one(
     approved: People, who: str
