@@ -109,6 +109,19 @@ def test_a_thief_cannot_protect_a_release_by_having_the_stolen_key_revoked_too_l
     assert review(office, theft).void == ("widget@1.1",)
 
 
+def test_a_theft_also_revokes_a_key_that_the_thief_added_used_and_gave_up() -> None:
+    office = GovernedOffice()
+    office.release("1.0")
+    theft = office.now + HOUR
+    office.wait(DAY)
+    office.grant(SPARE)
+    office.release("1.1", by="alice carol/spare")
+    office.wait(HOUR)
+    office.grant(revoke=fingerprints("carol/spare"), since=office.now)
+    office.block("carol", "alice bob")
+    assert review(office, theft).void == ("widget@1.1",)
+
+
 def test_a_stolen_passkey_revokes_only_itself() -> None:
     office = GovernedOffice()
     office.grant(ROTATION)

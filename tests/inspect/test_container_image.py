@@ -320,13 +320,14 @@ def test_a_folder_without_an_entry_is_shown_with_both_modes_that_runtimes_give_i
     assert [text for item in findings if item["code"] == "permissions" for text in item["quotes"]] == modes
 
 
+@pytest.mark.parametrize(("label_size", "value_size"), [(2 << 20, 0), (1, 5000)], ids=["label", "value"])
 def test_settings_that_padding_pushes_out_of_the_diff_are_named_in_a_warning(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str]
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], label_size: int, value_size: int
 ) -> None:
     old, new = tmp_path / "old.tar", tmp_path / "new.tar"
-    padding = {"org.opencontainers.image.description": "x" * (2 << 20)}
-    old.write_bytes(_with_settings(Env=["AUTH=1"]).save())
-    new.write_bytes(_with_settings(Env=["AUTH=0"], Labels=padding).save())
+    padding = {"org.opencontainers.image.description": "x" * label_size}
+    old.write_bytes(_with_settings(Env=[f"AUTH={'x' * value_size}1"]).save())
+    new.write_bytes(_with_settings(Env=[f"AUTH={'x' * value_size}0"], Labels=padding).save())
     main(["compare", "--diff", str(old), str(new)])
     assert "The diff has no room for these files" in capsys.readouterr().out
 

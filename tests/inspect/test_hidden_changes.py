@@ -83,6 +83,7 @@ UNSTABLE_NAMES = {
     "a GNU long name, which npm garbles": PACKAGE_JSON + entry(f"{DEEP}é.txt"),
     "Python's transliteration": PACKAGE_JSON + with_two_names("package/é.js", "package/?.js"),
     "an npm package posing as an sdist": PACKAGE_JSON + PKG_INFO + with_two_names("package/é", "package/?"),
+    "an sdist with a private package.json": PRIVATE_SDIST + with_two_names("package/⊗.a", "package/?.a"),
     "code in an sdist": PRIVATE_SDIST + with_two_names("package/é.js", "package/?.js"),
     "a truncation in an sdist": PRIVATE_SDIST + with_two_names(f"{DEEP}é.txt", DEEP),
     "a collision in an sdist": (
@@ -100,7 +101,6 @@ def test_a_file_that_npm_may_install_under_another_name_is_refused(entries: byte
 STABLE_NAMES = {
     "npm pack": PACKAGE_JSON + with_two_names("package/café.txt", "package/café.txt"),
     "a long ASCII name": PACKAGE_JSON + with_two_names(f"{DEEP}ity.js", DEEP),
-    "an sdist with a private package.json": PRIVATE_SDIST + with_two_names("package/⊗.a", "package/?.a"),
     "no package.json": with_two_names("package/utilé", "package/util") + entry(f"{DEEP}é.txt"),
 }
 

@@ -213,6 +213,26 @@ def test_a_blocked_key_cannot_help_another_signer_to_escape_a_block(
     assert attempt(office, office.adopt, proposal) == expected
 
 
+@pytest.mark.parametrize(("revoked", "expected"), [("carol carol/witness", OK), ("", "proposal.unsigned")])
+def test_a_root_that_requires_everyone_replaces_a_blocked_key_only_by_revoking_it(
+    revoked: str, expected: str
+) -> None:
+    unanimous = replace(ROOT, quorum=(need("root", 3),))
+    office = Office(unanimous)
+    office.block("carol", "alice bob")
+    proposal = office.propose(
+        "alice bob carol carol/2",
+        replace(unanimous, signers=tuple(signer(label, "root") for label in ("alice", "bob", "carol/2"))),
+        signers=tuple(
+            signer("carol/2", "security") if old.name == "carol" else old for old in POLICY.signers
+        ),
+        log=witnessed_log("alice bob"),
+        notes=replace(TERMS, agents=tuple(old for old in TERMS.agents if old.name != "carol")).to_json(),
+        revoked_keys=revoked_keys(revoked),
+    )
+    assert attempt(office, office.adopt, proposal) == expected
+
+
 def test_a_block_ends_only_with_a_policy_that_unblocks_the_key() -> None:
     office = Office()
     office.block("carol", "dan rita")

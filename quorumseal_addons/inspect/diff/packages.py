@@ -120,8 +120,8 @@ class ChangeReader:
             name = f"{place}: {_SETTINGS_NAME}" if place else _SETTINGS_NAME
             file = ChangedFile(name=name, change=Fate.CHANGED if before else Fate.NEW)
             file = self._fill(file, before, now, None, ContainedFile(size=len(now), digest=""), places)
-            # One huge label must not hide the other settings without a warning.
-            self._files.append(file if file.hunks else replace(file, warnings=(_FULL,)))
+            # A huge label or a long value must not hide a change without a warning.
+            self._files.append(replace(file, warnings=(*file.warnings, _FULL)) if file.unread else file)
 
     def finish(self, title: str) -> Change:
         findings = [*self.findings, *list_sandbox_findings()]

@@ -6,18 +6,15 @@ Python's own reader also keeps every header, follows offsets backwards, and take
 """
 
 import hashlib
-import json
 import re
 import struct
 from collections.abc import Iterator, Mapping
-from contextlib import suppress
 from functools import lru_cache
 from typing import Final
 from urllib.parse import quote
 
 from quorumseal.value import Value, replace
 from quorumseal_addons.inspect.formats.collection import Collection, decode_name
-from quorumseal_addons.inspect.formats.source_code import is_code
 from quorumseal_addons.inspect.formats.unpacking import AmbiguousArchiveError, Stream, UnreadableError
 
 BLOCK: Final = 512
@@ -154,7 +151,7 @@ def _text(field: bytes) -> bytes:
 
 def read_tar(stream: Stream, found: Collection, *, below: str = "") -> None:
     """Add all files; ``below`` is a folder for them."""
-    begins_with_dot, npm_names, short_names = set[bool](), set[bytes](), list[tuple[bytes, bytes]]()
+    begins_with_dot, npm_names, short_names = set[bool](), set[bytes](), list[bytes]()
     for entry in read_entries(stream):
         name = found.read_name(entry.name)
         if found.in_system and not below and name.partition("/")[0] == CONTROL_FOLDER:
@@ -172,40 +169,26 @@ def read_tar(stream: Stream, found: Collection, *, below: str = "") -> None:
             _check_plain(not _ROOT_IN_FOLDER.match(entry.name))
             npm_names.add(entry.name.partition(b"/")[2].lower())
             if entry.short_name and entry.is_file:  # npm installs nothing but files.
-                short_names.append((entry.name, entry.short_name))
+                short_names.append(entry.short_name)
         add_entry(stream, found, entry, below + name, below=below)
-    _check_short_names(short_names, npm_names, found)
+    _check_short_names(short_names, npm_names)
     found.check_tree()
 
 
-def _check_short_names(
-    short_names: list[tuple[bytes, bytes]], npm_names: set[bytes], found: Collection
-) -> None:
+def _check_short_names(short_names: list[bytes], npm_names: set[bytes]) -> None:
     """Refuse an npm package with a file that npm may install under another name.
 
     npm decodes an extended header chunk by chunk.  If a character straddles two chunks, it garbles a GNU long
     name, and falls back from a pax name to the short one.  Even an honest truncation or transliteration can
-    be the attacker's choice, so the two names must be equal.  The exception is a data file in a Python sdist
-    whose package.json is private, so that npm refuses to publish it.  Python writes "?" for such characters,
-    and no other file may have that in its name.
+    be the attacker's choice, so the two names must be equal.  There is no exception for a Python sdist with a
+    package.json, because npm installs that too.
     """
-    is_npm = b"package.json" in npm_names or any(b"package.json" in short.lower() for _, short in short_names)
-    is_sdist = b"pkg-info" in npm_names and not any(b"?" in name for name in npm_names)
-    manifests = [name for name in found.files if name.partition("/")[2].lower() == "package.json"]
-    is_exempt = is_sdist and len(manifests) == 1 and _is_private(found.texts.get(manifests[0], ""))
-    for name, short_name in short_names if is_npm else ():
-        is_from_python = short_name == name.decode().encode("ascii", "replace")
-        if not (is_exempt and is_from_python) or is_code(name.decode()):
-            raise UnreadableError(
-                "npm may install one of its files under another name. "
-                "Reject it, and ask for ASCII names, or for short names packed by npm pack"
-            )
-
-
-def _is_private(package_json: str) -> bool:
-    with suppress(ValueError, RecursionError, AttributeError):
-        return json.loads(package_json).get("private") is True
-    return False
+    is_npm = b"package.json" in npm_names or any(b"package.json" in name.lower() for name in short_names)
+    if is_npm and short_names:
+        raise UnreadableError(
+            "npm may install one of its files under another name. "
+            "Reject it, and ask for ASCII names, or for short names packed by npm pack"
+        )
 
 
 def add_entry(stream: Stream, found: Collection, entry: TarEntry, name: str, *, below: str = "") -> None:
