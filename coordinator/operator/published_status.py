@@ -55,7 +55,7 @@ def compare_with_published(
     """
     # The files are read first, because a running coordinator may publish newer ones at any time.
     contents = {file: _read_status_file(file) for file in find_status_files(settings, files)}
-    refusal = None
+    refusal = unverifiable = None
     with closing(Storage(settings.database, settings.organisation)) as storage, storage.writing() as writer:
         if (head := load_head(writer)) is None:
             return _incomplete(_DESCRIPTION, "the organization's policy") if contents else None
@@ -65,11 +65,18 @@ def compare_with_published(
             if not forget_earlier:
                 compared.append((f"{_DESCRIPTION} from an earlier comparison", data))
         for description, data in compared:
-            if lost := _find_lost(_verify(description, data, head.state), head.state, writer):
+            try:
+                status = _verify(description, data, head.state)
+            except ExplainedError as error:  # Raising here would roll back the proofs in the other files.
+                unverifiable = unverifiable or error
+                continue
+            if lost := _find_lost(status, head.state, writer):
                 writer.put_paper(LACKED_STATUS, sha256(data).hexdigest(), data)
                 refusal = refusal or _incomplete(description, lost)
         if refusal is not None:
             withdraw_drafted(writer)
+        elif unverifiable is not None:
+            raise unverifiable
     return refusal
 
 

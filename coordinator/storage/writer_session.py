@@ -50,6 +50,9 @@ _LOCK_TIMEOUTS: Final = dict.fromkeys(
 """The writer counts from its last query and PostgreSQL from the answer, so the writer gives up first."""
 _RENEW_SECONDS: Final = 1.0
 _HEARTBEAT_SECONDS: Final = 2.0
+_RECONNECT_SECONDS: Final = 4
+"""A former primary may keep running, even with a replica.  A new connection reaches the current primary,
+where the writer finds that it does not hold the lock."""
 
 
 class FileSession:
@@ -101,7 +104,9 @@ class ServerSession:
         self._lock_engine = engines.connections.engine(
             _LOCK_TIMEOUTS, poolclass=NullPool, isolation_level="READ COMMITTED"
         )
-        self._work_engine = engines.connections.engine(WRITE_TIMEOUTS, pool_size=1, max_overflow=0)
+        self._work_engine = engines.connections.engine(
+            WRITE_TIMEOUTS, pool_size=1, max_overflow=0, pool_recycle=_RECONNECT_SECONDS
+        )
         self._lock_connection: Connection | None = None
         self._token: int | None = None
         """A random advisory lock that is held together with the writer's lock, and identifies its holder."""

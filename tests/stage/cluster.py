@@ -121,6 +121,14 @@ class Cluster:
         self._run("pg_ctl", "promote", "--pgdata", self._primary)
         self.add_replica()
 
+    def promote_copy(self) -> int:
+        """Start a second primary, while the first one keeps running with its replica.  Return its port."""
+        name, port = self.take_base_backup(), free_port()
+        (self._folder / name / "standby.signal").touch()
+        self._start(name, port, "-c synchronous_standby_names=")
+        self._run("pg_ctl", "promote", "--pgdata", name)
+        return port
+
     def recover_to(self, base_backup: str) -> None:
         """Replace all servers by a point-in-time recovery to the end of this base backup."""
         self.stop()

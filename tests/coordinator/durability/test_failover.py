@@ -18,6 +18,7 @@ from coordinator.server.coordinator import running
 from coordinator.storage.sessions import WRITER_LOCK
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Writer
+from quorumseal.value import replace
 from tests.stage.cluster import Cluster, running_cluster, running_pooler
 from tests.stage.console import FOLDER, set_up_founded, settings, type_in
 from tests.stage.desk import Desk, eventually, refuses
@@ -211,6 +212,44 @@ def test_an_idle_writer_stops_signing_once_its_primary_has_lost_the_replica(
     monkeypatch.undo()
     cluster.add_replica()
     wait_until_it_serves(replicated.writer)
+
+
+def test_a_writer_leaves_a_former_primary_that_still_has_a_replica(
+    cluster: Cluster, replicated: Desk, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """As after a change in DNS, open connections stay where they are, and new ones reach the new primary."""
+    cluster.replicate_synchronously()
+    replicated.release()
+    port, connect = cluster.promote_copy(), psycopg.connect
+    advisory_locks = "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'"
+    assert cluster.query(advisory_locks) != "0"
+
+    monkeypatch.setattr(
+        psycopg, "connect", lambda *args, **options: connect(*args, **options | {"port": port})
+    )
+
+    eventually(lambda: cluster.query(advisory_locks) == "0")
+    assert replicated.writer.failure is None
+
+
+def test_a_coordinator_that_refuses_to_start_shares_its_proof_of_a_loss(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Otherwise, a standby that has seen less would continue the shortened log."""
+    monkeypatch.chdir(tmp_path)
+    desk = Desk(cluster.url, tmp_path)
+    backup = cluster.take_base_backup()
+    desk.release()
+    desk.stop()
+    cluster.recover_to(backup)
+    set_up_founded()
+    own = replace(settings(), database=cluster.url, high_water_mark=desk.mark)
+
+    with refuses("log.rewound"), running(own):
+        pass
+
+    with closing(Storage(cluster.url, "acme")) as storage:
+        assert "a coordinator knows of 8" in str(find_rewind(storage, None))
 
 
 def test_a_dump_that_is_restored_into_the_same_database_waits_for_the_witnesses(

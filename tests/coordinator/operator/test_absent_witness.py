@@ -220,6 +220,14 @@ def test_a_failed_comparison_stops_a_running_coordinator_until_the_entries_are_b
         eventually(lambda: not coordinator.writer.obstacles())
 
 
+def test_an_unverifiable_file_does_not_cancel_the_proof_in_a_real_status_file() -> None:
+    lose_a_revocation_behind_a_stale_status_file()
+    type_in(f"coordinator restore before stale.json {WITHOUT_ANYONE}")
+    Path("junk.json").write_text("{}")
+    assert type_in("coordinator restore junk.json status.json", ends=3).code == "backup.behind_status"
+    assert "a published status file contains" in type_in("doctor", ends=3).text
+
+
 def test_a_failed_comparison_withdraws_the_proposal_for_a_new_log() -> None:
     lose_a_revocation_behind_a_stale_status_file()
     type_in("coordinator restore before stale.json --new-log")
