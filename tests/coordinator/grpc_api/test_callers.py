@@ -9,7 +9,7 @@ import pytest
 from coordinator.grpc_api.callers import Callers, network_of
 from quorumseal.wire.call_tokens import CALL_HEADER, CallToken
 from tests.kernel.answers import OK, answer
-from tests.stage.keys import secret
+from tests.stage.keys import key, secret
 from tests.stage.served import METHODS, Served, ask_raw, now, refusal_of, token_of
 
 
@@ -86,4 +86,4 @@ def test_a_blocked_root_member_who_reads_the_log_is_not_heard_as_a_witness(
     monkeypatch.setattr(served.writer, "hear", lambda witness, *_: heard.append(witness))
     for name in "alice", "carol":
         ask_raw(served, "ReadLog", b"", token_of(name))
-    assert heard == ["acme/alice"]
+    assert heard == [key("alice/witness").id]
