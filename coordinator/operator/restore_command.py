@@ -61,21 +61,21 @@ from quorumseal.value import replace
 ABOUT: Final = """\
 Bring the log back, from a backup or from any agent's copy (fetch --log FILE).
 
-A backup replaces the database, which is put aside; stop the coordinator first.
-Each copy adds the entries that the database lacks. With --database, the log
-moves there, and the settings name it.
+A backup replaces the database, which is put aside; stop the coordinator
+first. Each copy adds the entries that the database lacks. With --database,
+the log moves there, and the settings name it.
 
-A restored database answers only reads until every witness has confirmed that it
-has no newer entries. Without FILE, this command lists the witnesses that have
-not answered. It fails if the database lacks a policy or an outcome that is in
-the published status.json, and the coordinator then writes nothing. For --new-log
-and --without, download that file and name it as a FILE, because the one in
-publish_to may be outdated.
+A restored database answers only reads until every witness has confirmed that
+it has no newer entries. Without FILE, this command lists the witnesses that
+have not answered. It fails if the database lacks a policy or an outcome that
+is in the published status.json, and the coordinator then writes nothing. For
+--new-log and --without, download that file and name it as a FILE, because the
+one in publish_to may be outdated.
 
-If a witness cannot be reached, or the log's key or its last entries are lost for
-good, --new-log proposes a new log to the root. Name every member's copy: what
-none of them has is lost.
-It makes the folder if there is none; the other options are for that case."""
+If a witness cannot be reached, or the log's key or its last entries are lost
+for good, --new-log proposes a new log to the root. Name every member's copy:
+what none of them has is lost. It makes the folder if there is none; the other
+options are for that case."""
 _RISK: Final = (
     "Entries that only an absent witness has are lost. If there are any, the coordinator stops "
     "when that witness returns, until the root starts a new log."

@@ -38,8 +38,9 @@ yes. Files that you do not name are looked for in the folder "artifacts" of
 your settings, then in the present one.
 
   quorumseal approve widget@1.0 widget.tar.gz
-  quorumseal approve --again     renew your approvals after a policy change, and
-                                 approve the releases that a revoked key made void"""
+  quorumseal approve --again     renew your approvals after a policy change,
+                                 and approve the releases that a revoked key
+                                 made void"""
 
 
 def add_arguments(parser: ArgumentParser) -> None:

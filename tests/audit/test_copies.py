@@ -25,7 +25,7 @@ from quorumseal.wire.parcels import ForkProof, Item, read_parcel, write_parcel
 from quorumseal_addons.audit.examination import scratch
 from tests.audit.desk import AuditedOffice, ask, check, hand_over, run
 from tests.audit.years import eventful
-from tests.stage.documents import GOOD, HOUR, rejection, sign
+from tests.stage.documents import GOOD, HOUR, need, rejection, sign
 from tests.stage.keys import secret
 from tests.stage.office import ROLES, ROOT, witnessed_log
 from tests.stage.table import for_each_row
@@ -54,7 +54,7 @@ def forgeries() -> dict[str, list[Item]]:
         "more than is signed": [page, replace(page, entries=(last,), checkpoint=b"")],
         "a stranger's checkpoint": [replace(page, checkpoint=by_stranger)],
         "an unsigned old log": [replace(page, checkpoint=b""), office.page()],
-        "another root": [AuditedOffice(root=replace(ROOT, organisation="acme", notes={"other": 1})).page()],
+        "another root": [AuditedOffice(root=replace(ROOT, quorum=(need("root", 3),))).page()],
     }
 
 

@@ -56,7 +56,7 @@ def test_the_oracle_notices_a_verifier_that_believes_any_signature(monkeypatch: 
 
 
 def test_the_oracle_notices_a_reader_that_overlooks_a_file(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(tar_archive, "add_entry", lambda *_: None)
+    monkeypatch.setattr(tar_archive, "add_entry", lambda *_, **__: None)
     with pytest.raises(FalseAcceptanceError):
         load_target("archives").read(b"\2" + entry("package/a.js", "1"))
 

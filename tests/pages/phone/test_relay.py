@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the coordinator answers to callers who need no browser."""
 
+import gc
 import itertools
 import json
 import socket
@@ -67,6 +68,7 @@ def test_a_body_is_small_and_well_formed(path: str, acme: Relayed) -> None:
 def count_function_calls(work: Callable[[], object]) -> int:
     """Measure work without a clock, so that the result is the same on every machine."""
     calls = itertools.count()
+    gc.collect()  # Otherwise, the finalizers of earlier tests' objects could be counted.
     sys.setprofile(lambda *_: next(calls))
     try:
         work()
@@ -91,6 +93,7 @@ def test_an_unauthenticated_request_cannot_make_the_relay_parse_many_values(
         partial(take_decision, acme.host, PAGE) if path == "decisions" else partial(take_enrolment, acme.host)
     )
     size = acme.state.size
+    refusal_of(take, body)  # The first call also imports modules and compiles queries.
     assert count_function_calls(lambda: refusal_of(take, body)) < 80_000
     assert acme.state.size == size
 
