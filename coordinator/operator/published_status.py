@@ -81,10 +81,11 @@ def compare_with_published(
 
 
 def _read_status_file(file: Path) -> bytes:
+    """Treat an unreadable file as an empty one, which fails verification like any other invalid file."""
     try:
         return read_bytes(str(file), MAX_DOCUMENT_BYTES)
     except Refusal:
-        raise _unverifiable(as_word(str(file))) from None
+        return b""
 
 
 def _verify(description: str, data: bytes, state: LogState) -> VerifiedStatus:

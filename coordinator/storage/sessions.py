@@ -33,8 +33,6 @@ _COORDINATORS: Final = f"""
     FROM pg_stat_activity WHERE datname = current_database()
     AND starts_with(application_name, '{PROGRAM_NAME}')
     ORDER BY backend_start"""  # noqa: S608 - constants
-_SERVING: Final = f"""
-    SELECT FROM pg_stat_activity WHERE datname = current_database() AND {_holds(SERVING_LOCK)}"""
 _OTHERS: Final = f"""
     SELECT FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()
     AND starts_with(application_name, '{PROGRAM_NAME}')"""
@@ -61,8 +59,14 @@ def read_coordinators(connection: Connection) -> list[RunningCoordinator]:
     return [RunningCoordinator(*row) for row in connection.exec_driver_sql(_COORDINATORS)]
 
 
+def is_lock_held(connection: Connection, lock: int) -> bool:
+    """Return whether any session holds this advisory lock, without trying to take it."""
+    holders = f"SELECT FROM pg_stat_activity WHERE datname = current_database() AND {_holds(lock)}"
+    return connection.exec_driver_sql(holders).first() is not None
+
+
 def has_serving_coordinator(connection: Connection) -> bool:
-    return connection.exec_driver_sql(_SERVING).first() is not None
+    return is_lock_held(connection, SERVING_LOCK)
 
 
 def has_other_coordinator(connection: Connection) -> bool:

@@ -11,6 +11,8 @@ on the same server (fencing), so a coordinator that has lost the lock cannot wri
 
 A former primary can stay up after a failover, together with the lock on it.  With synchronous replication it
 can no longer commit a write, so the writer must commit one every few seconds (a heartbeat) to keep its role.
+If the former primary still has a replica, heartbeats succeed.  A separate thread therefore opens a new
+connection every few seconds, which reaches the current primary, and looks for the lock there.
 """
 
 import math
@@ -38,6 +40,7 @@ from coordinator.storage.sessions import (
     WRITER_LOCK,
     end_silent_writer,
     has_other_coordinator,
+    is_lock_held,
     read_clock,
 )
 from coordinator.storage.sqlite import lock_file
@@ -50,9 +53,7 @@ _LOCK_TIMEOUTS: Final = dict.fromkeys(
 """The writer counts from its last query and PostgreSQL from the answer, so the writer gives up first."""
 _RENEW_SECONDS: Final = 1.0
 _HEARTBEAT_SECONDS: Final = 2.0
-_RECONNECT_SECONDS: Final = 4
-"""A former primary may keep running, even with a replica.  A new connection reaches the current primary,
-where the writer finds that it does not hold the lock."""
+_PROBE_SECONDS: Final = 4.0
 
 
 class FileSession:
@@ -104,17 +105,18 @@ class ServerSession:
         self._lock_engine = engines.connections.engine(
             _LOCK_TIMEOUTS, poolclass=NullPool, isolation_level="READ COMMITTED"
         )
-        self._work_engine = engines.connections.engine(
-            WRITE_TIMEOUTS, pool_size=1, max_overflow=0, pool_recycle=_RECONNECT_SECONDS
-        )
+        self._work_engine = engines.connections.engine(WRITE_TIMEOUTS, pool_size=1, max_overflow=0)
         self._lock_connection: Connection | None = None
         self._token: int | None = None
         """A random advisory lock that is held together with the writer's lock, and identifies its holder."""
+        self._missing_token: int | None = None
+        """The last token that the probe did not find on the current primary."""
         self._renewed_at = elapsed_clock()
         self._heartbeat_at = -math.inf
         self._expires_at = math.inf
         """When the writer loses its role unless another heartbeat is replicated."""
         self._watchdog = Worker("watchdog of the database", self._cut_if_silent)
+        self._probe = Worker("probe for the current primary", self._probe_primary)
         self._warnings: list[str] = []
         event.listen(self._work_engine, "connect", self._listen_for_warnings)
         event.listen(self._work_engine, "before_cursor_execute", self._renew_if_due)
@@ -122,12 +124,14 @@ class ServerSession:
     @property
     def is_writer(self) -> bool:
         """Once it is False, another coordinator may have written."""
-        return self._token is not None and not self._is_silent() and elapsed_clock() < self._expires_at
+        has_lock = self._token not in (None, self._missing_token)
+        return has_lock and not self._is_silent() and elapsed_clock() < self._expires_at
 
     def try_lock(self, *, has_key: bool) -> bool:
         """Become the writer, unless another coordinator writes, or stands by and is fitter."""
         if not self._watchdog.is_alive:
             self._watchdog.start()
+            self._probe.start()
         with self._engines.translating_errors():
             if self._lock_connection is None or self._token is not None:
                 self.give_way()
@@ -194,6 +198,7 @@ class ServerSession:
     def close(self) -> None:
         self.give_way()
         self._work_engine.dispose()
+        self._probe.close(seconds=_RENEW_SECONDS)  # It may be waiting for a server that does not answer.
         self._watchdog.close()
 
     @contextmanager
@@ -246,6 +251,18 @@ class ServerSession:
             connection.execute(select(func.set_config("application_name", name, True)))
             connection.info[PROGRAM_NAME] = is_fit
         return not is_fit and has_other_coordinator(connection)
+
+    def _probe_primary(self) -> float:
+        """Give up the writer's role if a new connection reaches a server that does not have the lock.
+
+        Connecting can take longer than the lock lasts, for example if a DNS server is down, so the thread
+        that renews the lock must not do this.  A failure to connect proves nothing, and changes nothing.
+        """
+        if (token := self._token) is not None:
+            with self._engines.translating_errors(), self._lock_engine.connect() as connection:
+                if not is_lock_held(connection, token):
+                    self._missing_token = token
+        return _PROBE_SECONDS
 
     def _is_silent(self) -> bool:
         return elapsed_clock() - self._renewed_at > GIVE_UP_SECONDS

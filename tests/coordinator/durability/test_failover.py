@@ -232,6 +232,30 @@ def test_a_writer_leaves_a_former_primary_that_still_has_a_replica(
     assert replicated.writer.failure is None
 
 
+@pytest.mark.parametrize("new_connections", ["hang", "fail"])
+def test_a_writer_needs_no_new_connection_to_keep_serving(
+    replicated: Desk, monkeypatch: pytest.MonkeyPatch, new_connections: str
+) -> None:
+    """As when a DNS server is down.  Waiting for a new connection would let the writer's lock expire."""
+    replicated.release()
+    is_connecting, is_over = Event(), Event()
+
+    def connect(*_: object, **__: object) -> None:
+        is_connecting.set()
+        if new_connections == "hang":
+            is_over.wait()
+        raise psycopg.OperationalError("the name server does not answer")
+
+    monkeypatch.setattr(psycopg, "connect", connect)
+    try:
+        assert is_connecting.wait(60)
+        for _ in range(3):
+            replicated.writer.run(lambda _: None).result(timeout=30)
+        assert replicated.writer.is_serving
+    finally:
+        is_over.set()
+
+
 def test_a_coordinator_that_refuses_to_start_shares_its_proof_of_a_loss(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

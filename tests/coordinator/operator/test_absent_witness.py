@@ -224,7 +224,10 @@ def test_an_unverifiable_file_does_not_cancel_the_proof_in_a_real_status_file() 
     lose_a_revocation_behind_a_stale_status_file()
     type_in(f"coordinator restore before stale.json {WITHOUT_ANYONE}")
     Path("junk.json").write_text("{}")
-    assert type_in("coordinator restore junk.json status.json", ends=3).code == "backup.behind_status"
+    assert (
+        type_in("coordinator restore junk.json absent.json status.json", ends=3).code
+        == "backup.behind_status"
+    )
     assert "a published status file contains" in type_in("doctor", ends=3).text
 
 
