@@ -145,6 +145,8 @@ class ServerSession:
                         token = secrets.randbits(63)
                         connection.execute(select(func.pg_advisory_xact_lock(token)))
                         self._heartbeat_at, self._expires_at = -math.inf, math.inf
+                        # The first transaction then checks the lock on the current primary.
+                        self._work_engine.dispose()
                         self._token = token
         return self._token is not None
 

@@ -232,6 +232,25 @@ def test_a_writer_leaves_a_former_primary_that_still_has_a_replica(
     assert replicated.writer.failure is None
 
 
+def test_a_standby_does_not_take_over_on_a_former_primary(
+    cluster: Cluster, replicated: Desk, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The lock there becomes free when the writer leaves, and the standby is still connected to it."""
+    monkeypatch.setattr("coordinator.storage.writer_session._PROBE_SECONDS", 3600)
+    cluster.replicate_synchronously()
+    replicated.release()
+    standby = replicated.start(has_mark=False)
+    port, connect = cluster.promote_copy(), psycopg.connect
+    monkeypatch.setattr(
+        psycopg, "connect", lambda *args, **options: connect(*args, **options | {"port": port})
+    )
+
+    replicated.writer.close()
+
+    eventually(lambda: cluster.query("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'") == "0")
+    assert standby.failure is None
+
+
 @pytest.mark.parametrize("new_connections", ["hang", "fail"])
 def test_a_writer_needs_no_new_connection_to_keep_serving(
     replicated: Desk, monkeypatch: pytest.MonkeyPatch, new_connections: str
