@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What every party of a signing ceremony must agree on.
 
-Python programs call ``quorumseal.verify()``, and catch ``quorumseal.Refusal``.  CONTRIBUTING.md lists the
+Python programs call ``quorumseal.verify()``, and catch ``quorumseal.QuorumsealError``.  CONTRIBUTING.md lists the
 folders.
 """
 
@@ -13,7 +13,7 @@ if sys.version_info < (3, 11):  # noqa: UP036 - pip refuses such a Python, but a
     sys.stderr.write("  pipx install --python python3.11 .\n")
     sys.exit(2)
 
-from quorumseal.refusal import Refusal
+from quorumseal.errors import QuorumsealError
 from quorumseal.version import VERSION
 
 if TYPE_CHECKING:
@@ -30,4 +30,4 @@ else:
 
 
 __version__ = VERSION
-__all__ = ["Refusal", "verify"]
+__all__ = ["QuorumsealError", "verify"]

@@ -22,8 +22,8 @@ from unittest.mock import patch
 from quorumseal.cli.main import main as run_command
 from quorumseal.version import VERSION
 from tests.compatibility.frozen import write_agent_keys, write_test_key
-from tests.stage.postgresql import empty_database
-from tests.stage.team import OPERATOR, THREE, Team, gather
+from tests.harness.postgresql import empty_database
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, gather
 
 _PROJECT: Final = Path(__file__).parents[1]
 _KEPT: Final = {
@@ -59,13 +59,13 @@ def main() -> None:
     print(f"Frozen in {target}")
 
 
-def _found(team: Team) -> None:
+def _found(team: ProcessOrg) -> None:
     signers = " ".join(f"--signer {name}={role}" for name, role in THREE.items())
     line = f"coordinator init acme --product widget {signers} --address {team.address} --json"
     with (
         chdir(team.machine(OPERATOR)),
         patch(
-            "coordinator.operator.new_folder.create_key_file", lambda to, _: write_test_key(Path(to), "log")
+            "coordinator.operator.new_data_dir.create_key_file", lambda to, _: write_test_key(Path(to), "log")
         ),
         redirect_stdout(io.StringIO()) as answer,
     ):
@@ -82,7 +82,7 @@ def _found(team: Team) -> None:
     team.give("consumer", team.machine("alice") / ".quorumseal/trust.json")
 
 
-def _release(team: Team) -> None:
+def _release(team: ProcessOrg) -> None:
     """1.0 stands, 1.1 is revoked, and 1.2 waits for carol."""
     for version in ("1.0", "1.1"):
         team.release(version)
@@ -95,7 +95,7 @@ def _release(team: Team) -> None:
     team.publish("--status")
 
 
-def _dump(team: Team, server: str) -> str:
+def _dump(team: ProcessOrg, server: str) -> str:
     with empty_database(server) as url:
         team.run(OPERATOR, "coordinator backup move.backup")
         team.run(OPERATOR, f"coordinator restore move.backup --database {url}")

@@ -13,10 +13,10 @@ from typing import Final
 
 from playwright.sync_api import Browser, sync_playwright
 
+from tests.dashboard.phone.harness import PhoneBrowser
+from tests.harness.authenticators import PAGE
+from tests.harness.process_org import OPERATOR, ProcessOrg, free_address, gather
 from tests.inspect.releases import junit, package
-from tests.pages.phone.stage import Phone
-from tests.stage.authenticators import PAGE
-from tests.stage.team import OPERATOR, Team, free_address, gather
 
 ROLES: Final = {"alice": "engineering", "rita": "engineering", "bob": "security", "dan": "release"}
 _DESPITE: Final = "--despite install-script,tests-failed --yes --why"
@@ -28,7 +28,7 @@ pre { display: inline-block; margin: 0; padding: 24px 28px; border-radius: 10px;
 </style><pre><span class="c2">$</span> %s</pre>"""
 
 
-def found(team: Team, pages: str, phone: Phone) -> None:
+def found(team: ProcessOrg, pages: str, phone: PhoneBrowser) -> None:
     """Found acme, and add carol, who has only her phone."""
     team.found(ROLES).stop()
     with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
@@ -43,7 +43,7 @@ def found(team: Team, pages: str, phone: Phone) -> None:
         team.sign_proposal(name)
 
 
-def start(team: Team, version: str, why: str, *failed: str, **scripts: str) -> str:
+def start(team: ProcessOrg, version: str, why: str, *failed: str, **scripts: str) -> str:
     """Return the digest of rita's request."""
     for name in ROLES:
         (team.machine(name) / f"widget-{version}.tgz").write_bytes(package(version, **scripts))
@@ -52,7 +52,7 @@ def start(team: Team, version: str, why: str, *failed: str, **scripts: str) -> s
     return str(team.run("rita", f"{line} --only-ask").json["record"]["main"])
 
 
-def read_screen(team: Team, who: str, line: str) -> str:
+def read_screen(team: ProcessOrg, who: str, line: str) -> str:
     """Return what a command writes to a terminal of 80 columns, as HTML."""
     ours, theirs = os.openpty()
     team.environment = {"TERM": "xterm", "COLUMNS": "80", "NO_COLOR": ""}
@@ -66,9 +66,12 @@ def read_screen(team: Team, who: str, line: str) -> str:
     return re.sub(r"\x1b\[(\d+)m(.*?)\x1b\[0m", r'<span class="c\1">\2</span>', text)
 
 
-def take_pictures(team: Team, browser: Browser, folder: Path) -> None:
+def take_pictures(team: ProcessOrg, browser: Browser, folder: Path) -> None:
     pages = free_address()
-    phone, page = Phone(browser, f"http://{pages}"), browser.new_page(viewport={"width": 1100, "height": 600})
+    phone, page = (
+        PhoneBrowser(browser, f"http://{pages}"),
+        browser.new_page(viewport={"width": 1100, "height": 600}),
+    )
     page.set_default_timeout(90_000)
     phone.context.set_default_timeout(90_000)
     found(team, pages, phone)

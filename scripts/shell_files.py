@@ -14,22 +14,22 @@ from pathlib import Path
 from shlex import quote
 from typing import Final
 
-from quorumseal.cli.refusals import Exit
-from quorumseal.cli.table import COMMANDS, GROUPS
+from quorumseal.cli.command_table import COMMANDS, GROUPS
+from quorumseal.errors import ExitCode
 
 _MADE: Final = "Made by scripts/generate from the commands' own help.  Do not edit it."
 _PATHS: Final = re.compile("FILE|DIR|FOLDER|PATH|BUNDLE|COPY|SCRIPT|SOURCE|OLD|NEW|PROPOSAL")
 """What the help calls a value that may be a file or a folder."""
 _EXITS: Final = {
-    Exit.DONE: "Done. Only this code means that you may use what you verified.",
-    Exit.DEFECT: "The program has a defect.",
-    Exit.USAGE: "The command, or a file that it names, cannot be used as given.",
-    Exit.REFUSED: "Refused.",
-    Exit.REVOKED: "Revoked, held or lapsed.",
-    Exit.WAITING: "Still waiting for approvals.",
-    Exit.PROVISIONAL: "A break-glass, which was not allowed.",
-    Exit.CANNOT_TELL: "Cannot tell now.",
-    Exit.INTERRUPTED: "Interrupted.",
+    ExitCode.DONE: "Done. Only this code means that you may use what you verified.",
+    ExitCode.DEFECT: "The program has a defect.",
+    ExitCode.USAGE: "The command, or a file that it names, cannot be used as given.",
+    ExitCode.REFUSED: "Refused.",
+    ExitCode.REVOKED: "Revoked, held or lapsed.",
+    ExitCode.WAITING: "Still waiting for approvals.",
+    ExitCode.PROVISIONAL: "A break-glass, which was not allowed.",
+    ExitCode.CANNOT_TELL: "Cannot tell now.",
+    ExitCode.INTERRUPTED: "Interrupted.",
 }
 
 
@@ -174,7 +174,7 @@ def write_manual() -> Iterator[str]:
     for command in COMMANDS:
         yield from _write_section(command)
     yield ".SH EXIT STATUS"
-    yield from (f".TP\n.B {code.value}\n{_roff(_EXITS[code])}" for code in Exit)
+    yield from (f".TP\n.B {code.value}\n{_roff(_EXITS[code])}" for code in ExitCode)
 
 
 if __name__ == "__main__":

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 from hypothesis import HealthCheck, settings
 
-from tests.stage.postgresql import empty_database
-from tests.stage.team import Team, gather
-from tests.stage.vault import Vault, running_vault
+from tests.harness.postgresql import empty_database
+from tests.harness.process_org import ProcessOrg, gather
+from tests.harness.vault import VaultServer, running_vault
 
 DEEP = bool(os.environ.get("QUORUMSEAL_DEEP"))
 PURE = ("kernel", "proofs", "rules", "record", "governance")
@@ -69,7 +69,7 @@ def without_inspectors(request: pytest.FixtureRequest) -> Iterator[None]:
 
 
 @pytest.fixture
-def team(tmp_path: Path) -> Iterator[Team]:
+def team(tmp_path: Path) -> Iterator[ProcessOrg]:
     """Machines on which real commands run; ``team.found()`` makes them an organisation."""
     (tmp_path / "team").mkdir()
     with gather(tmp_path / "team") as gathered:
@@ -77,7 +77,7 @@ def team(tmp_path: Path) -> Iterator[Team]:
 
 
 @pytest.fixture(scope="session")
-def vault(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Vault]:
+def vault(tmp_path_factory: pytest.TempPathFactory) -> Iterator[VaultServer]:
     """A real one; programs find it by ``vault.environment``."""
     with running_vault(tmp_path_factory.mktemp("vault")) as running:
         yield running

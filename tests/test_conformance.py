@@ -13,10 +13,10 @@ from typing import Any, Final
 import pytest
 
 from quorumseal.cli.main import main
+from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.entries import read_entry
-from quorumseal.kernel.ledger import Ledger, append, open_ledger
-from quorumseal.refusal import Refusal
-from tests.stage.table import for_each_row
+from quorumseal.kernel.witness_state import WitnessState, append, open_ledger
+from tests.harness.table_tests import for_each_row
 
 PROJECT: Final = Path(__file__).parents[1]
 CONFORMANCE: Final = PROJECT / "conformance"
@@ -36,12 +36,12 @@ def files_in(folder: Path) -> dict[str, bytes]:
 
 
 def witness(lines: list[bytes], root: str, at: datetime) -> dict[str, object]:
-    ledger: Ledger | None = None
+    ledger: WitnessState | None = None
     for index, line in enumerate(lines):
         try:
             entry = read_entry(line)
             ledger = open_ledger(entry, root, at=at) if ledger is None else append(ledger, entry, at=at)
-        except Refusal as refusal:
+        except QuorumsealError as refusal:
             return {"refused": {"index": index, "code": refusal.code}}
     assert ledger is not None
     return {"accepted": {"head": ledger.head, "checkpoint": ledger.checkpoint.text}}

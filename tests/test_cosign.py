@@ -13,9 +13,9 @@ from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.status import Status
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.sigstore import sigstore_bundle
-from tests.stage.acme import FIRST, Acme
-from tests.stage.documents import GOOD, START, approval, rejection, request, sign, subject
-from tests.stage.keys import secret
+from tests.harness.documents import GOOD, START, approval, rejection, request, sign, subject
+from tests.harness.example_org import FIRST, ExampleOrg
+from tests.harness.keys import secret
 
 pytestmark = [
     pytest.mark.slow,
@@ -42,7 +42,7 @@ def signed_document(kind: str, by: str) -> Envelope:
         case ["rejection"]:
             return rejection(by, RELEASE, START, "engineering")
         case ["status"]:
-            acme = Acme()
+            acme = ExampleOrg()
             acme.release(action="revoke", artifacts=ARTIFACTS)
             entry = acme.log.state(acme.outcomes(), acme.now)
             proofs = acme.log.proofs(entry)

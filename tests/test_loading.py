@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.cli.table import COMMANDS
-from tests.stage.team import Team
+from quorumseal.cli.command_table import COMMANDS
+from tests.harness.process_org import ProcessOrg
 
 ROOT = Path(__file__).resolve().parents[1]
 MAX_LINES_LOADED = 15_000
@@ -16,7 +16,7 @@ UNWANTED = {"coordinator", "quorumseal_addons", "sqlalchemy", "tarfile", "xml", 
 
 
 @pytest.mark.slow
-def test_approve_loads_few_lines_and_no_reader_of_archives_or_reports(team: Team) -> None:
+def test_approve_loads_few_lines_and_no_reader_of_archives_or_reports(team: ProcessOrg) -> None:
     team.found().release("1.0", approvers="bob")
     team.environment["PYTHONVERBOSE"] = "1"
     loaded = set(re.findall(r"(?m)^import '([\w.]+)'", team.run("carol", "approve widget@1.0 --yes").err))

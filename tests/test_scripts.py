@@ -10,8 +10,8 @@ import pytest
 
 from scripts.measurements import failover, reading
 from scripts.measurements.reading_releases import Edit
-from tests.stage.documents import sign
-from tests.stage.office import Office
+from tests.harness.documents import sign
+from tests.harness.in_memory_org import InMemoryOrg
 
 ROOT = Path(__file__).resolve().parents[1]
 MEASUREMENTS = {  # its options, the programs that it needs, and words of its last line
@@ -55,7 +55,7 @@ def test_a_measurement_runs_to_its_last_figure(name: str) -> None:
 
 
 def test_the_failover_script_notices_a_lost_statement_and_a_second_history() -> None:
-    offices = [Office(), Office()]
+    offices = [InMemoryOrg(), InMemoryOrg()]
     asked = [office.ask(version=version) for office, version in zip(offices, ("1.0", "2.0"), strict=True)]
     statements = [sign(request, "rita") for request in asked]
     checkpoints = [office.state.checkpoint for office in offices]

@@ -44,4 +44,4 @@ jobs:
       - uses: actions/setup-python@5fda3b95a4ea91299a34e894583c3862153e4b97 # v7.0.0
         with:
           python-version: "3.14"
-      - run: scripts/test tests/stories/commands/test_releasing.py -k sqlite
+      - run: scripts/test tests/scenarios/commands/test_releasing.py -k sqlite

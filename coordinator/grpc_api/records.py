@@ -7,11 +7,11 @@ from typing import Final
 from google.protobuf.json_format import ParseDict
 
 from coordinator.storage.storage import Transaction
+from quorumseal.errors import require
+from quorumseal.frozen import fields
 from quorumseal.record.record import digests_to_read, make_record
-from quorumseal.refusal import require
-from quorumseal.rules.cases import cases_of, newest_releases
+from quorumseal.rules.ceremony_state import cases_of, newest_releases
 from quorumseal.rules.state import LogState
-from quorumseal.value import fields
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 
 USUAL_PAGE_SIZE: Final = 20

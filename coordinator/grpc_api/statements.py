@@ -8,10 +8,10 @@ from typing import Final
 from coordinator.membership.membership import tend
 from coordinator.storage.storage import Transaction
 from coordinator.writer.writer import Batch
+from quorumseal.errors import require
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.refusal import require
 from quorumseal.rules.attachments import Attachment, check_attachments
-from quorumseal.rules.notes import Block, Unreadable, attachments_of, statement_notes
+from quorumseal.rules.notes import KeyBlock, Unreadable, attachments_of, statement_notes
 
 MAX_ATTACHMENTS: Final = 64
 _ALWAYS_TAKEN_BYTES: Final = 64 << 10
@@ -37,7 +37,7 @@ def take_statement(
     _charge(batch.transaction, statement.signer, size, daily_bytes, at=step.at)
     for each in attachments.values():
         batch.transaction.put_attachment(each)
-    if isinstance(statement, Block):
+    if isinstance(statement, KeyBlock):
         tend(batch)
 
 

@@ -13,16 +13,16 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from coordinator.log.head import Head, load_head
+from coordinator.log.head import LogHead, load_head
+from coordinator.storage.database_copy import copy_database
 from coordinator.storage.engines import Engines, file_of
 from coordinator.storage.files import open_own_file, sync_to_disk
 from coordinator.storage.location import forget_location
 from coordinator.storage.migrations import migrate
-from coordinator.storage.relocation import copy_database
 from coordinator.storage.sqlite import lock_file
 from coordinator.storage.storage import Storage, read_version
 from coordinator.storage.tables import VERSION, find_organisation
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
 
 _SIDE_FILE_SUFFIXES: Final = ("-wal", "-shm", "-journal")
 _SQLITE_HEADER: Final = b"SQLite format 3\0"
@@ -36,7 +36,7 @@ def is_backup(file: Path) -> bool:
     return False
 
 
-def write_backup(database: str, file: Path, organisation: str, *, replace: bool = False) -> Head | None:
+def write_backup(database: str, file: Path, organisation: str, *, replace: bool = False) -> LogHead | None:
     """Copy a database into a new file, also while a coordinator writes; return the head of its log."""
     if file.exists() and not replace:
         raise _unusable(f"there is something at {file} already", "Name a file that is not there.")
@@ -59,7 +59,7 @@ def write_backup(database: str, file: Path, organisation: str, *, replace: bool 
         return head
 
 
-def restore_backup(database: str, file: Path, organisation: str) -> tuple[Head | None, str | None]:
+def restore_backup(database: str, file: Path, organisation: str) -> tuple[LogHead | None, str | None]:
     """Replace a database with a backup; return the head of its log, and where the former database is."""
     _spare_other_organisation(database, organisation)
     if target := file_of(database):
@@ -83,11 +83,15 @@ def restore_backup(database: str, file: Path, organisation: str) -> tuple[Head |
 def abandon_database(database: str) -> None:
     """Let a standby that still names it wait for the witnesses, who will know more.  It may be lost."""
     if file_of(database) is None:
-        with suppress(ExplainedError), closing(Engines(database)) as engines, engines.writing() as connection:
+        with (
+            suppress(UserFacingError),
+            closing(Engines(database)) as engines,
+            engines.writing() as connection,
+        ):
             forget_location(connection)
 
 
-def examine_backup(file: Path, organisation: str | None) -> tuple[str, Head | None]:
+def examine_backup(file: Path, organisation: str | None) -> tuple[str, LogHead | None]:
     """Return whose backup this is, and the head of its log.  The file itself is not touched."""
     with _temporary_file() as copy:
         return _read_backup(file, copy, organisation)
@@ -100,12 +104,12 @@ def _spare_other_organisation(database: str, organisation: str) -> None:
         if file is None or file.exists():
             with closing(Engines(database)) as engines, engines.reading() as connection:
                 find_organisation(connection, organisation)
-    except ExplainedError as refusal:
+    except UserFacingError as refusal:
         if refusal.code in ("coordinator.other_organisation", "coordinator.database_format"):
             raise
 
 
-def _read_backup(file: Path, draft: Path, organisation: str | None) -> tuple[str, Head | None]:
+def _read_backup(file: Path, draft: Path, organisation: str | None) -> tuple[str, LogHead | None]:
     if not is_backup(file):
         raise _unusable(f"{file} is not a backup", "Check the name.")
     # Immutable: SQLite looks for no journal beside the backup, and makes none.
@@ -126,7 +130,7 @@ def _copy_file(file: Path, draft: Path, how: str) -> None:
         raise _damaged(file, str(error)) from None
 
 
-def _examine(draft: Path, organisation: str | None, *, name: Path) -> tuple[str, Head | None]:
+def _examine(draft: Path, organisation: str | None, *, name: Path) -> tuple[str, LogHead | None]:
     """Refuse a copy that the organisation could not go on with; upgrade it, and mark it as a copy."""
     try:
         with closing(sqlite3.connect(draft)) as copy:
@@ -185,9 +189,9 @@ def _draft(file: Path) -> Iterator[Path]:
         raise _unusable(f"nothing can be written to {file.parent}: {reason}", next_step) from None
 
 
-def _damaged(file: Path, said: str) -> ExplainedError:
+def _damaged(file: Path, said: str) -> UserFacingError:
     return _unusable(f"{file} is damaged: {said.splitlines()[-1]}", "Name another backup.")
 
 
-def _unusable(reason: str, next_step: str) -> ExplainedError:
-    return ExplainedError("backup.unusable", reason, next_step)
+def _unusable(reason: str, next_step: str) -> UserFacingError:
+    return UserFacingError("backup.unusable", reason, next_step)

@@ -4,17 +4,17 @@
 from coordinator.log.tree import grow_tree, read_frontier
 from coordinator.storage.tables import incomplete
 from coordinator.storage.transaction import Transaction
-from quorumseal.kernel.policy import Log
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.policy import LogConfig
 from quorumseal.kernel.signers import load_key
 from quorumseal.proofs.log.merkle import Frontier
-from quorumseal.proofs.log.note import Checkpoint, open_checkpoint
-from quorumseal.refusal import Refusal
-from quorumseal.rules.history import StoredLog
+from quorumseal.proofs.log.signed_note import Checkpoint, open_checkpoint
+from quorumseal.rules.log_store import StoredLog
 from quorumseal.rules.state import LogState, read_snapshot, write_snapshot
-from quorumseal.value import Value
 
 
-class Head(Value):
+class LogHead(Frozen):
     """The end of the log, as it is stored."""
 
     state: LogState
@@ -37,7 +37,7 @@ class Head(Value):
         return next((log for log in self.logs if log.origin == origin), None)
 
 
-def load_head(transaction: Transaction) -> Head | None:
+def load_head(transaction: Transaction) -> LogHead | None:
     """Return None before the founding; refuse a snapshot, tree and checkpoint that do not belong together."""
     if not transaction.size:
         return None
@@ -45,16 +45,16 @@ def load_head(transaction: Transaction) -> Head | None:
     try:
         state = read_snapshot(snapshot, transaction)
         signed = open_log_checkpoint(checkpoint, state.policy.log)
-    except Refusal as refusal:
+    except QuorumsealError as refusal:
         raise incomplete() from refusal
-    head = Head(state=state, checkpoint=checkpoint, finished=tuple(transaction.read_finished_logs()))
+    head = LogHead(state=state, checkpoint=checkpoint, finished=tuple(transaction.read_finished_logs()))
     tree = read_frontier(transaction, state.first, signed.size)
     if (state.size, state.checkpoint, state.ledger.tree) != (transaction.size, signed, tree):
         raise incomplete()
     return head
 
 
-def move_head(transaction: Transaction, head: Head | None, state: LogState, checkpoint: bytes) -> Head:
+def move_head(transaction: Transaction, head: LogHead | None, state: LogState, checkpoint: bytes) -> LogHead:
     """Store the added entries up to a state.  They are all of one log: the head's, or the next one."""
     tree, finished = Frontier(), () if head is None else head.finished
     if head is not None and head.state.first == state.first:
@@ -67,15 +67,15 @@ def move_head(transaction: Transaction, head: Head | None, state: LogState, chec
     if grown != state.ledger.tree:
         raise ValueError("the added entries are not those of the state")
     transaction.write_entries(nodes, checkpoint=checkpoint, snapshot=write_snapshot(state))
-    return Head(state=state, checkpoint=checkpoint, finished=finished)
+    return LogHead(state=state, checkpoint=checkpoint, finished=finished)
 
 
-def open_log_checkpoint(note: bytes, log: Log) -> Checkpoint:
+def open_log_checkpoint(note: bytes, log: LogConfig) -> Checkpoint:
     key = load_key(log.key)
     return open_checkpoint(note, log.origin, [] if key is None else [key])
 
 
-def has_checkpoint(transaction: Transaction, head: Head, checkpoint: Checkpoint) -> bool:
+def has_checkpoint(transaction: Transaction, head: LogHead, checkpoint: Checkpoint) -> bool:
     """Whether the present log had this tree."""
     present = head.state.checkpoint
     if checkpoint.origin != present.origin or checkpoint.size >= present.size:

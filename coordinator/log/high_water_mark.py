@@ -6,10 +6,10 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Final
 
-from coordinator.storage.failures import CannotWriteError
+from coordinator.storage.errors import CannotWriteError
 from coordinator.storage.files import open_own_file
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.proofs.log.note import Checkpoint
+from quorumseal.errors import UserFacingError
+from quorumseal.proofs.log.signed_note import Checkpoint
 
 _SLOT_BYTES: Final = 4096
 """One block of a disk."""
@@ -74,8 +74,8 @@ class HighWaterMark:
                 str(error.strerror), next_step, what=f"the high-water mark {file}"
             ) from None
 
-    def _unusable(self, reason: str, next_step: str) -> ExplainedError:
-        return ExplainedError("coordinator.mark", f"the high-water mark {self.file} {reason}", next_step)
+    def _unusable(self, reason: str, next_step: str) -> UserFacingError:
+        return UserFacingError("coordinator.mark", f"the high-water mark {self.file} {reason}", next_step)
 
 
 def _write_slot(count: int, checkpoint: Checkpoint) -> bytes:

@@ -9,20 +9,20 @@ from collections.abc import Callable, Iterable
 from datetime import datetime
 from typing import Final
 
-from coordinator.log.head import Head, load_head, move_head, open_log_checkpoint
-from coordinator.log.rewind_detector import find_rewind as find_rewind
+from coordinator.log.head import LogHead, load_head, move_head, open_log_checkpoint
+from coordinator.log.rollback_detector import find_rewind as find_rewind
 from coordinator.storage.label_cache import LabelCache
 from coordinator.storage.location import forget_location, has_moved
 from coordinator.storage.storage import Storage
 from coordinator.storage.transaction import Transaction
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
 from quorumseal.kernel.entries import Entry, read_entry
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.history import MemoryStore
+from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.state import LogState, advance, begin
-from quorumseal.terminal.foreign_text import as_word
-from quorumseal.wire.link import LogPage
-from quorumseal.wire.parcels import Item
+from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.wire.transfer_files import Item
+from quorumseal.wire.transport import LogPage
 
 _ANOTHER_PARCEL: Final = "Have a member make another: quorumseal fetch --log FILE"
 _ENTRIES_PER_WRITE: Final = 200
@@ -39,8 +39,12 @@ def organisation_in(items: Iterable[Item]) -> str:
 
 
 def import_log(
-    storage: Storage, items: Iterable[Item], *, at: datetime, check: Callable[[Head], None] = lambda _: None
-) -> Head:
+    storage: Storage,
+    items: Iterable[Item],
+    *,
+    at: datetime,
+    check: Callable[[LogHead], None] = lambda _: None,
+) -> LogHead:
     """Add the entries and attachments that a database lacks; none if ``check`` refuses the result.
 
     A database that lacked some entries may lack more, so it waits for its witnesses afterward.
@@ -66,7 +70,7 @@ def import_log(
     return head
 
 
-def _import_page(transaction: Transaction, head: Head | None, page: LogPage, at: datetime) -> Head:
+def _import_page(transaction: Transaction, head: LogHead | None, page: LogPage, at: datetime) -> LogHead:
     log = None if head is None else head.find_log(page.origin)
     if not 0 <= page.start <= (0 if log is None else log.size):
         raise _unusable("entries are missing before those that it holds")
@@ -103,18 +107,18 @@ def _take_entry(state: LogState | None, entry: Entry, transaction: Transaction, 
 def _check_same(transaction: Transaction, position: int, entries: tuple[bytes, ...]) -> None:
     stored = transaction.read_entries(position, position + len(entries), max_bytes=sum(map(len, entries)))
     if tuple(stored) != entries:
-        raise ExplainedError(
+        raise UserFacingError(
             "log.fork",
             "the file and the database have different entries in the same place of the log",
             "Keep both, and call your auditor.",
         )
 
 
-def _check_signed(head: Head) -> None:
+def _check_signed(head: LogHead) -> None:
     state = head.state
     if not head.checkpoint or open_log_checkpoint(head.checkpoint, state.policy.log) != state.checkpoint:
         raise _unusable("the log's key has not signed the entries in it")
 
 
-def _unusable(reason: str) -> ExplainedError:
-    return ExplainedError("backup.unusable", f"this file cannot be restored: {reason}", _ANOTHER_PARCEL)
+def _unusable(reason: str) -> UserFacingError:
+    return UserFacingError("backup.unusable", f"this file cannot be restored: {reason}", _ANOTHER_PARCEL)

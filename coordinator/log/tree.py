@@ -7,8 +7,8 @@ from coordinator.storage.tables import incomplete
 from coordinator.storage.transaction import Transaction
 from quorumseal.proofs.log.merkle import (
     HASH_SIZE,
-    Coordinate,
     Frontier,
+    NodePosition,
     frontier_nodes,
     inclusion_nodes,
     leaf_hash,
@@ -32,12 +32,12 @@ def read_frontier(transaction: Transaction, first: int, size: int) -> Frontier:
 
 def prove(transaction: Transaction, first: int, index: int, size: int) -> Sequence[bytes]:
     nodes = _read_nodes(transaction, first, inclusion_nodes(index, size))
-    return prove_inclusion(index, size, lambda level, number: nodes[Coordinate(level, number)])
+    return prove_inclusion(index, size, lambda level, number: nodes[NodePosition(level, number)])
 
 
 def _read_nodes(
-    transaction: Transaction, first: int, wanted: Iterable[Coordinate]
-) -> dict[Coordinate, bytes]:
+    transaction: Transaction, first: int, wanted: Iterable[NodePosition]
+) -> dict[NodePosition, bytes]:
     keepers = {node: first + ((node.index + 1) << node.level) - 1 for node in wanted}
     kept = transaction.read_nodes({*keepers.values()}) if keepers else {}
     found = {node: kept.get(at, b"")[node.level * HASH_SIZE :][:HASH_SIZE] for node, at in keepers.items()}

@@ -16,7 +16,7 @@ from coordinator.storage.sessions import WRITER_LOCK, has_other_coordinator
 from coordinator.storage.sqlite import lock_file
 from coordinator.storage.storage import read_version
 from coordinator.storage.tables import VERSION
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
 
 _log = logging.getLogger(__name__)
 
@@ -49,7 +49,7 @@ def _alone(engines: Engines) -> Iterator[None]:
     with engines.reading() as connection:  # unlike one that writes, it may be silent during a long backup
         is_locked = connection.scalar(select(func.pg_try_advisory_xact_lock(WRITER_LOCK)))
         if not is_locked or has_other_coordinator(connection):
-            raise ExplainedError(
+            raise UserFacingError(
                 "coordinator.running",
                 "the database needs an upgrade, and another coordinator still uses it",
                 "Nothing was changed. Stop all older coordinators, standbys too, and then:",

@@ -6,40 +6,40 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Final
 
-from coordinator.log.head import Head, load_head
-from coordinator.membership.enrolments import enrol, take_sponsored, tend_vouchers
-from coordinator.membership.papers import Papers, find_version, load_papers
+from coordinator.log.head import LogHead, load_head
+from coordinator.membership.enrollments import enrol, take_sponsored, tend_vouchers
+from coordinator.membership.members import Caller, MemberDirectory
 from coordinator.membership.proposals import (
     adopt_first_valid,
     complete_proposals,
     take_proposal,
     tend_proposals,
 )
-from coordinator.membership.roll import Caller, Roll
+from coordinator.membership.store import MembershipSnapshot, find_version, load_papers
 from coordinator.process.threads import Worker
 from coordinator.writer.writer import Batch, Writer
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.frozen import Frozen
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.refusal import Refusal, require
 from quorumseal.rules.proposals import Proposal, open_enrolment
-from quorumseal.value import Value
 
 _POLL_SECONDS: Final = 0.4
 """Shorter than a stranger's wait, so that a new invitation works at once."""
 
 
-class _Reading(Value):
+class _Reading(Frozen):
     """The papers, and the head of the same moment: a policy ends enrolments as it is stored."""
 
-    papers: Papers
-    stored: Head | None = None
-    announced: Head | None = None
+    papers: MembershipSnapshot
+    stored: LogHead | None = None
+    announced: LogHead | None = None
     """The writer's head then.  It may be older than the stored one, but the next is not."""
 
 
-class _Known(Value):
+class _Known(Frozen):
     """A roll, with what is asked of it too often to find out each time."""
 
-    roll: Roll
+    roll: MemberDirectory
     callers: Mapping[bytes, Caller]
 
 
@@ -48,7 +48,9 @@ class Membership:
 
     def __init__(self, writer: Writer) -> None:
         self._writer, self.organisation = writer, writer.storage.organisation
-        self._reading = _Reading(papers=Papers(version=None, founding=None, vouchers={}, proposals={}))
+        self._reading = _Reading(
+            papers=MembershipSnapshot(version=None, founding=None, vouchers={}, proposals={})
+        )
         self._known: _Known | None = None
         self._refreshing = threading.Lock()
         self._tended: object = None
@@ -66,7 +68,7 @@ class Membership:
         return self._worker.is_alive
 
     @property
-    def roll(self) -> Roll:
+    def roll(self) -> MemberDirectory:
         """By the papers as they were last read, and by the policy and blocks of this instant."""
         return self._know().roll
 
@@ -99,7 +101,7 @@ class Membership:
         roll = self.roll
         moment = roll, self._writer.clock.now().minute, self._writer.clock.has_agreed
         if moment != self._tended and self._writer.is_serving:
-            with suppress(Refusal):  # the writer logs why it writes nothing
+            with suppress(QuorumsealError):  # the writer logs why it writes nothing
                 self._writer.run(tend).result()
                 if complete_proposals(roll):
                     self._writer.run(self.adopt).result()
@@ -111,13 +113,13 @@ class Membership:
         papers, head = reading.papers, reading.stored if announced is reading.announced else announced
         state = None if head is None else head.state
         if known is None or not known.roll.is_of(papers, state):
-            roll = Roll(papers, state)
+            roll = MemberDirectory(papers, state)
             self._known = known = _Known(roll=roll, callers=roll.callers())
         return known
 
 
-def _roll_of(batch: Batch) -> Roll:
-    return Roll(load_papers(batch.transaction), batch.step.state)
+def _roll_of(batch: Batch) -> MemberDirectory:
+    return MemberDirectory(load_papers(batch.transaction), batch.step.state)
 
 
 def take_enrolment(envelope: Envelope, organisation: str, batch: Batch) -> None:

@@ -3,29 +3,29 @@
 
 from datetime import datetime
 
-from coordinator.membership.papers import (
+from coordinator.membership.members import MemberDirectory
+from coordinator.membership.store import (
     INVITATION_LIFETIME,
-    Founding,
-    KeptProposal,
-    Voucher,
+    BootstrapConfig,
+    EnrollmentCredential,
+    StoredProposal,
     load_papers,
     put,
     remove,
 )
-from coordinator.membership.roll import Roll
 from coordinator.storage.storage import Transaction
+from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.strict_json.values import check_name, cut_to_milliseconds
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state import LogState
-from quorumseal.value import replace
 from quorumseal.wire.invitations import Invitation, read_addresses
-from quorumseal.wire.link import Pending
+from quorumseal.wire.transport import PendingPolicyChanges
 
 
 def store_founding(transaction: Transaction, policy_file: str, *, origin: str, log_key: Key) -> None:
     """Keep what the founding is drafted from, once all founders have enrolled."""
-    put(transaction, "", Founding(policy_file=policy_file, origin=origin, log_key=log_key))
+    put(transaction, "", BootstrapConfig(policy_file=policy_file, origin=origin, log_key=log_key))
 
 
 def invite(
@@ -48,7 +48,11 @@ def invite(
     )
     withdraw(transaction, name)
     key, expires = Key.of(invitation.key.public), cut_to_milliseconds(at) + INVITATION_LIFETIME
-    put(transaction, key.id, Voucher(name=name, key=key, expires=expires, is_for_auditor=auditor, page=page))
+    put(
+        transaction,
+        key.id,
+        EnrollmentCredential(name=name, key=key, expires=expires, is_for_auditor=auditor, page=page),
+    )
     return invitation
 
 
@@ -64,15 +68,15 @@ def withdraw(transaction: Transaction, name: str) -> bool:
 def put_drafted(transaction: Transaction, proposal: Proposal, *, at: datetime) -> None:
     """Keep a proposal that nobody has signed yet, in place of the coordinator's earlier one."""
     withdraw_drafted(transaction)
-    put(transaction, proposal.policy.digest, KeptProposal(proposal=proposal, at=cut_to_milliseconds(at)))
+    put(transaction, proposal.policy.digest, StoredProposal(proposal=proposal, at=cut_to_milliseconds(at)))
 
 
 def withdraw_drafted(transaction: Transaction) -> None:
     """Remove the proposal that the operator has made, if there is one."""
     for name, kept in load_papers(transaction).proposals.items():
         if not kept.accounts:
-            remove(transaction, KeptProposal, name)
+            remove(transaction, StoredProposal, name)
 
 
-def read_pending(transaction: Transaction, state: LogState | None, *, at: datetime) -> Pending:
-    return Roll(load_papers(transaction), state).pending(at=at)
+def read_pending(transaction: Transaction, state: LogState | None, *, at: datetime) -> PendingPolicyChanges:
+    return MemberDirectory(load_papers(transaction), state).pending(at=at)

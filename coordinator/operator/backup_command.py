@@ -10,11 +10,11 @@ from typing import Final
 
 from coordinator.log.backup import write_backup
 from coordinator.server.settings import add_folder_option, in_folder, read_settings
-from quorumseal.cli.refusals import Exit
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.errors import ExitCode
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.words import count_text
+from quorumseal.terminal.untrusted_text import as_word
 
 ABOUT: Final = """\
 Copy the database, SQLite or PostgreSQL, into one new file, and check the copy.
@@ -35,9 +35,9 @@ def run(arguments: Namespace) -> int:
     entries = 0 if head is None else head.state.size
     if arguments.json:
         print_json({"done": True, "file": str(file), "entries": entries})
-        return Exit.DONE
+        return ExitCode.DONE
     screen, name = Screen(sys.stdout), as_word(str(file))
-    screen.say(Mark.FACT, f"{name} is a backup of {count_text(entries, 'entry', 'entries')}")
+    screen.say(Severity.FACT, f"{name} is a backup of {count_text(entries, 'entry', 'entries')}")
     screen.add("Keep it on another machine. It has no key: copy the folder's keys apart.")
     screen.command("To go back to it:", settings.folder.command(f"coordinator restore {name}"))
-    return Exit.DONE
+    return ExitCode.DONE

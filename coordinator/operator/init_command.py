@@ -9,7 +9,7 @@ from contextlib import closing
 from typing import Final
 
 from coordinator.operator.invitations import SECRET_WARNING, draw_invitations, invite_all
-from coordinator.operator.new_folder import (
+from coordinator.operator.new_data_dir import (
     add_layout_options,
     making_folder,
     open_unused_database,
@@ -17,14 +17,14 @@ from coordinator.operator.new_folder import (
     write_new_file,
 )
 from coordinator.server.addresses import is_loopback
-from coordinator.server.founding import offer_founding, read_policy_file
+from coordinator.server.bootstrap import offer_founding, read_policy_file
 from coordinator.server.settings import POLICY_FILE, CoordinatorSettings, add_folder_option, in_folder
 from quorumseal.cli.options import read_name
-from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.governance.founding import read_founders, suggest_policy_file
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.governance.bootstrap import read_founders, suggest_policy_file
+from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.untrusted_text import as_word
 from quorumseal.wire.invitations import Invitation
 
 ABOUT: Final = """\
@@ -60,7 +60,7 @@ def run(arguments: Namespace) -> int:
     organisation, _ = read_founders(policy_file)
     if organisation != arguments.organisation:
         reason = f"{as_word(arguments.policy)} is for {organisation}, not for {arguments.organisation}"
-        raise ExplainedError("usage.arguments", reason, "Correct one of the two names.")
+        raise UserFacingError("usage.arguments", reason, "Correct one of the two names.")
     with (
         in_folder(arguments.folder) as folder,
         making_folder(folder, organisation, read_layout(arguments)) as settings,
@@ -75,7 +75,7 @@ def run(arguments: Namespace) -> int:
         )
     else:
         _draw(settings, invitations)
-    return Exit.DONE
+    return ExitCode.DONE
 
 
 def _choose_policy_file(arguments: Namespace) -> str:
@@ -83,7 +83,7 @@ def _choose_policy_file(arguments: Namespace) -> str:
         return read_policy_file(arguments.policy)
     if arguments.policy is not None or not (arguments.product and arguments.signer):
         reason = "It takes --product and a --signer for each founder, or else only --policy"
-        raise ExplainedError("usage.arguments", reason, "For an example: quorumseal coordinator init --help")
+        raise UserFacingError("usage.arguments", reason, "For an example: quorumseal coordinator init --help")
     roles_of: dict[str, set[str]] = defaultdict(set)
     for name, roles in arguments.signer:
         roles_of[name] |= roles
@@ -101,10 +101,12 @@ def _read_signer(text: str) -> tuple[str, set[str]]:
 def _draw(settings: CoordinatorSettings, invitations: Mapping[str, Invitation]) -> None:
     screen, folder = Screen(sys.stdout), settings.folder
     screen.say(
-        Mark.FACT, f"The coordinator of {settings.organisation} is set up in {as_word(str(folder.path))}"
+        Severity.FACT, f"The coordinator of {settings.organisation} is set up in {as_word(str(folder.path))}"
     )
     if all(map(is_loopback, settings.address.split(","))):
-        screen.say(Mark.WARNING, "Only this machine reaches it. Colleagues elsewhere need another --address.")
+        screen.say(
+            Severity.WARNING, "Only this machine reaches it. Colleagues elsewhere need another --address."
+        )
     screen.line()
     screen.line(f"Send each founder their line. {SECRET_WARNING}")
     draw_invitations(screen, invitations.values())

@@ -6,12 +6,12 @@ from datetime import UTC, datetime
 from typing import Final
 
 from coordinator.membership.operations import invite
-from coordinator.membership.papers import INVITATION_LIFETIME
+from coordinator.membership.store import INVITATION_LIFETIME
 from coordinator.process.server_certificate import read_tls
 from coordinator.server.settings import CoordinatorSettings
 from coordinator.storage.storage import Transaction
-from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.untrusted_text import as_word
 from quorumseal.wire.invitations import Invitation, certificate_fingerprint
 
 SECRET_WARNING: Final = f"It is secret, and works once within {INVITATION_LIFETIME.days} days."

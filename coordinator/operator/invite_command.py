@@ -8,8 +8,8 @@ from typing import Final
 
 from coordinator.membership.operations import withdraw
 from coordinator.operator.invitations import SECRET_WARNING, draw_invitations, invite_all
-from coordinator.server.database import check_database
-from coordinator.server.founding import offer_founding
+from coordinator.server.bootstrap import offer_founding
+from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
     POLICY_FILE,
     CoordinatorSettings,
@@ -18,12 +18,12 @@ from coordinator.server.settings import (
     read_settings,
 )
 from coordinator.storage.storage import Storage
+from quorumseal.cli.command_table import import_part
 from quorumseal.cli.options import read_name
-from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.cli.table import import_part
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.untrusted_text import as_word
 
 ABOUT: Final = """\
 Print the command by which a newcomer or an auditor joins. It replaces their
@@ -51,7 +51,7 @@ def run(arguments: Namespace) -> int:
                 _invite_passkey(settings, storage, arguments.name, as_json=arguments.json)
             else:
                 _invite(settings, storage, arguments.name, auditor=arguments.auditor, as_json=arguments.json)
-    return Exit.DONE
+    return ExitCode.DONE
 
 
 def _invite(
@@ -66,7 +66,7 @@ def _invite(
         print_json({"done": True, "invitation": str(invitations[name])})
         return
     screen = Screen(sys.stdout)
-    screen.say(Mark.FACT, f"{name} is invited to {settings.organisation}{', to read its log' * auditor}.")
+    screen.say(Severity.FACT, f"{name} is invited to {settings.organisation}{', to read its log' * auditor}.")
     screen.line(f"Send them this line. {SECRET_WARNING}")
     draw_invitations(screen, invitations.values())
 
@@ -74,7 +74,7 @@ def _invite(
 def _invite_passkey(settings: CoordinatorSettings, storage: Storage, name: str, *, as_json: bool) -> None:
     if check_database(settings, storage) is None:
         reason = f"{settings.organisation} is not founded yet, and founders need keys of their own"
-        raise ExplainedError("usage.arguments", reason, "Invite phones after the founding.")
+        raise UserFacingError("usage.arguments", reason, "Invite phones after the founding.")
     inviter = import_part("passkey inviter")
     page = inviter.read_page(settings.folder.settings_file)
     with storage.writing() as transaction:
@@ -82,12 +82,12 @@ def _invite_passkey(settings: CoordinatorSettings, storage: Storage, name: str, 
     inviter.show_invitation(invitations[name], page, as_json=as_json)
 
 
-def _not_before_founding(settings: CoordinatorSettings, name: str, *, auditor: bool) -> ExplainedError:
+def _not_before_founding(settings: CoordinatorSettings, name: str, *, auditor: bool) -> UserFacingError:
     if auditor:
-        return ExplainedError(
+        return UserFacingError(
             "usage.arguments", f"{name} is a founder, not an auditor", "Leave out --auditor."
         )
-    return ExplainedError(
+    return UserFacingError(
         "usage.arguments",
         f"{settings.organisation} is not founded yet, and {name} is no founder",
         f"Wait for the founding; or add them to {as_word(str(settings.folder.path / POLICY_FILE))}, and:",
@@ -99,10 +99,10 @@ def _withdraw(storage: Storage, name: str, *, as_json: bool) -> None:
     with storage.writing() as transaction:
         if not withdraw(transaction, name):
             next_step = f"If the policy lists their keys, two members stop those: quorumseal key block {name}"
-            raise ExplainedError("invitation.unknown", f"{name} has no invitation to withdraw", next_step)
+            raise UserFacingError("invitation.unknown", f"{name} has no invitation to withdraw", next_step)
     if as_json:
         print_json({"done": True})
         return
     screen = Screen(sys.stdout)
-    screen.say(Mark.FACT, f"The invitation of {name} is withdrawn.")
+    screen.say(Severity.FACT, f"The invitation of {name} is withdrawn.")
     screen.add("Keys that came by it are refused, unless the policy lists them.")

@@ -14,22 +14,21 @@ from pathlib import Path
 from typing import Final
 
 from coordinator.log.head import load_head
-from coordinator.log.rewind_detector import LACKED_STATUS
+from coordinator.log.rollback_detector import LACKED_STATUS
 from coordinator.membership.operations import withdraw_drafted
 from coordinator.publication.documents import STATUS_NAME
 from coordinator.server.settings import CoordinatorSettings
-from coordinator.storage.failures import RESTORE
+from coordinator.storage.errors import RESTORE
 from coordinator.storage.storage import Storage, Transaction
-from quorumseal.cli.files import read_bytes
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
 from quorumseal.kernel.status import VerifiedStatus, open_status
-from quorumseal.kernel.trust import Trust
-from quorumseal.refusal import Refusal
-from quorumseal.rules import labels
+from quorumseal.kernel.trust import TrustFile
+from quorumseal.rules import index_keys
 from quorumseal.rules.state import LogState, outcomes_of
-from quorumseal.terminal.foreign_text import as_word
-from quorumseal.terminal.words import count_text
+from quorumseal.system.files import read_bytes
+from quorumseal.terminal.formatting import count_text
+from quorumseal.terminal.untrusted_text import as_word
 
 _DESCRIPTION: Final = "the published status file"
 
@@ -47,7 +46,7 @@ def find_status_files(settings: CoordinatorSettings, files: Sequence[Path]) -> l
 
 def compare_with_published(
     settings: CoordinatorSettings, files: Sequence[Path], *, forget_earlier: bool
-) -> ExplainedError | None:
+) -> UserFacingError | None:
     """Return a refusal if the database lacks the policy or an outcome of a status file.
 
     Such a file is stored in the database, where it stops every coordinator.  Each later comparison includes
@@ -67,7 +66,7 @@ def compare_with_published(
         for description, data in compared:
             try:
                 status = _verify(description, data, head.state)
-            except ExplainedError as error:  # Raising here would roll back the proofs in the other files.
+            except UserFacingError as error:  # Raising here would roll back the proofs in the other files.
                 unverifiable = unverifiable or error
                 continue
             if lost := _find_lost(status, head.state, writer):
@@ -84,13 +83,13 @@ def _read_status_file(file: Path) -> bytes:
     """Treat an unreadable file as an empty one, which fails verification like any other invalid file."""
     try:
         return read_bytes(str(file), MAX_DOCUMENT_BYTES)
-    except Refusal:
+    except QuorumsealError:
         return b""
 
 
 def _verify(description: str, data: bytes, state: LogState) -> VerifiedStatus:
     # The first root is pinned because the file may be older than the current one.  Its age does not matter.
-    trust = Trust(
+    trust = TrustFile(
         organisation=state.root.organisation,
         root=state.signed.root_digests[0],
         status_required=True,
@@ -99,7 +98,7 @@ def _verify(description: str, data: bytes, state: LogState) -> VerifiedStatus:
     )
     try:
         return open_status(data, trust)
-    except Refusal:
+    except QuorumsealError:
         raise _unverifiable(description) from None
 
 
@@ -108,15 +107,15 @@ def _find_lost(status: VerifiedStatus, state: LogState, reader: Transaction) -> 
     stored = {outcome.commit for outcome in outcomes_of(state, reader)}
     if revocations := {outcome.commit for outcome in status.revocations} - stored:
         return count_text(len(revocations), "revocation or hold", "revocations or holds")
-    if not reader.find(labels.policy(status.policy.digest)):
+    if not reader.find(index_keys.policy(status.policy.digest)):
         return "a policy"
     if releases := set(status.commits) - stored:
         return count_text(len(releases), "release", "releases")
     return None
 
 
-def _incomplete(description: str, lost: str) -> ExplainedError:
-    return ExplainedError(
+def _incomplete(description: str, lost: str) -> UserFacingError:
+    return UserFacingError(
         "backup.behind_status",
         f"{description} contains {lost} that the database lacks",
         "The coordinator now writes nothing, and any proposal for a new log is withdrawn. "
@@ -127,8 +126,8 @@ def _incomplete(description: str, lost: str) -> ExplainedError:
     )
 
 
-def _unverifiable(description: str) -> ExplainedError:
-    return ExplainedError(
+def _unverifiable(description: str) -> UserFacingError:
+    return UserFacingError(
         "backup.unusable",
         f"{description} cannot be verified as a status file of this organization",
         "Download the status.json that consumers get, save it under that name, and repeat this command.",

@@ -10,11 +10,11 @@ from pathlib import Path
 from typing import Final
 
 from coordinator.log.backup import abandon_database
-from coordinator.log.rewind_detector import list_awaited
+from coordinator.log.rollback_detector import list_awaited
 from coordinator.operator.invitations import direct_members, draw_invitations
-from coordinator.operator.log_changes import make_log_key, propose_log
-from coordinator.operator.new_folder import (
-    Layout,
+from coordinator.operator.log_proposals import make_log_key, propose_log
+from coordinator.operator.new_data_dir import (
+    DataDirOptions,
     add_layout_options,
     making_folder,
     open_unused_database,
@@ -25,8 +25,8 @@ from coordinator.operator.published_status import (
     find_status_files,
     is_status_file,
 )
-from coordinator.operator.restoration import (
-    Restored,
+from coordinator.operator.restore import (
+    RestoreResult,
     check_stopped,
     continue_without,
     find_organisation,
@@ -35,11 +35,11 @@ from coordinator.operator.restoration import (
 )
 from coordinator.publication.documents import STATUS_NAME
 from coordinator.server.addresses import is_loopback
-from coordinator.server.database import check_database
-from coordinator.server.founding import origin_of
+from coordinator.server.bootstrap import origin_of
+from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
     CoordinatorSettings,
-    Folder,
+    DataDirectory,
     add_folder_option,
     change_setting,
     in_folder,
@@ -47,16 +47,16 @@ from coordinator.server.settings import (
 )
 from coordinator.storage.engines import address_of
 from coordinator.storage.storage import Storage
-from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.governance.words import fingerprint, root_text
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.governance.formatting import fingerprint, root_text
 from quorumseal.kernel.signers import Key
-from quorumseal.record.marks import Mark
-from quorumseal.rules.terms import agent_keys_of
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.record.severity import Severity
+from quorumseal.rules.policy_settings import agent_keys_of
+from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.screen import Screen, print_json
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.words import count_text, names_text
-from quorumseal.value import replace
+from quorumseal.terminal.untrusted_text import as_word
 
 ABOUT: Final = """\
 Bring the log back, from a backup or from any agent's copy (fetch --log FILE).
@@ -113,7 +113,7 @@ def run(arguments: Namespace) -> int:
         else:
             reason = "A new folder or database needs a backup or a copy of the log, and none was named"
             next_step = "Name one as FILE, or name the coordinator's existing folder with --folder."
-            raise ExplainedError("usage.arguments", reason, next_step)
+            raise UserFacingError("usage.arguments", reason, next_step)
         _require_status_file(arguments, files)
         if has_settings:
             settings = _choose_settings(folder, layout, organisation)
@@ -129,13 +129,13 @@ def run(arguments: Namespace) -> int:
             _report_new_log(*begun, files, as_json=arguments.json)
         else:
             named = " ".join(map(as_word, _with_status_file(files)))
-            raise ExplainedError(
+            raise UserFacingError(
                 "usage.settings",
                 f"{as_word(str(folder.path))} has no settings, and no key for the log",
                 "Put your copy of its settings and keys back. If those are lost for good:",
                 command=f"quorumseal coordinator restore {named} --new-log --address HOST",
             )
-    return Exit.DONE
+    return ExitCode.DONE
 
 
 def _require_status_file(arguments: Namespace, files: Sequence[Path]) -> None:
@@ -147,7 +147,7 @@ def _require_status_file(arguments: Namespace, files: Sequence[Path]) -> None:
         given = getattr(arguments, option) or []
         for value in given if isinstance(given, list) else [given]:
             words += [f"--{option.replace('_', '-')}", str(value)]
-    raise ExplainedError(
+    raise UserFacingError(
         "usage.arguments",
         "Nothing was changed: without the published status.json, a lost revocation could go unnoticed",
         "If you cannot get that file, add --no-status. Otherwise, download it from where consumers get it, "
@@ -164,16 +164,18 @@ def _backups_and_copies(files: Sequence[Path]) -> list[Path]:
     return [file for file in files if not is_status_file(file)]
 
 
-def _choose_settings(folder: Folder, layout: Layout, organisation: str) -> CoordinatorSettings:
+def _choose_settings(folder: DataDirectory, layout: DataDirOptions, organisation: str) -> CoordinatorSettings:
     settings = read_settings(folder)
     if layout.address or layout.listen or layout.publish_to or layout.passphrase_file:
         reason = f"{as_word(str(folder.settings_file))} is there already, so only --database can be changed"
-        raise ExplainedError("usage.arguments", reason, "Edit that file, or name a new folder with --folder.")
+        raise UserFacingError(
+            "usage.arguments", reason, "Edit that file, or name a new folder with --folder."
+        )
     if organisation != settings.organisation:
         reason = (
             f"That file has the log of {organisation}, and this is the coordinator of {settings.organisation}"
         )
-        raise ExplainedError(
+        raise UserFacingError(
             "coordinator.other_organisation", reason, "Name another file, or another folder."
         )
     if layout.database in (None, settings.database):
@@ -184,7 +186,7 @@ def _choose_settings(folder: Folder, layout: Layout, organisation: str) -> Coord
 
 def _restore_in_place(
     settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bool = True
-) -> Restored:
+) -> RestoreResult:
     restored = restore(settings, _backups_and_copies(files), has_key=has_key)
     if settings.database != (former := read_settings(settings.folder).database):
         change_setting(settings.folder, "database", settings.database)
@@ -194,7 +196,7 @@ def _restore_in_place(
 
 def _begin_in_place(
     settings: CoordinatorSettings, files: Sequence[Path], *, no_status: bool
-) -> tuple[CoordinatorSettings, Restored]:
+) -> tuple[CoordinatorSettings, RestoreResult]:
     """The high-water mark stays: it holds until the root has given up what the old log lacks."""
     check_stopped(settings)
     restored = _restore_in_place(settings, files, has_key=False)
@@ -211,8 +213,13 @@ def _begin_in_place(
 
 
 def _begin_in_new_folder(
-    folder: Folder, organisation: str, layout: Layout, files: Sequence[Path], *, no_status: bool
-) -> tuple[CoordinatorSettings, Restored]:
+    folder: DataDirectory,
+    organisation: str,
+    layout: DataDirOptions,
+    files: Sequence[Path],
+    *,
+    no_status: bool,
+) -> tuple[CoordinatorSettings, RestoreResult]:
     with making_folder(folder, organisation, layout) as settings:
         if layout.database is not None:
             open_unused_database(settings).close()
@@ -221,7 +228,7 @@ def _begin_in_new_folder(
         try:
             if loss := compare_with_published(settings, files, forget_earlier=no_status):
                 raise loss
-        except ExplainedError as refusal:
+        except UserFacingError as refusal:
             refusal.lead = "No new log was proposed"
             raise
         _propose_new_log(settings)
@@ -235,11 +242,11 @@ def _propose_new_log(settings: CoordinatorSettings) -> None:
 
 
 @contextmanager
-def _explaining(restored: Restored, consequence: str) -> Iterator[None]:
+def _explaining(restored: RestoreResult, consequence: str) -> Iterator[None]:
     """Add to a refusal that the database was restored nevertheless."""
     try:
         yield
-    except ExplainedError as refusal:
+    except UserFacingError as refusal:
         refusal.lead = f"{_entries_text(restored)} restored, but {consequence}"
         refusal.warnings += _former_text(restored)
         raise
@@ -269,11 +276,11 @@ def _continue_log(
         print_json({**_restored_json(settings, restored, files), "waits": bool(awaited), "awaited": awaited})
         return
     screen, folder = Screen(sys.stdout), settings.folder
-    screen.say(Mark.FACT, f"{_entries_text(restored)} in {as_word(address_of(settings.database))}.")
+    screen.say(Severity.FACT, f"{_entries_text(restored)} in {as_word(address_of(settings.database))}.")
     for text in _former_text(restored):
         screen.add(text)
     if without:
-        screen.say(Mark.WARNING, f"The coordinator no longer waits for {names_text(without)}. {_RISK}")
+        screen.say(Severity.WARNING, f"The coordinator no longer waits for {names_text(without)}. {_RISK}")
         _warn_if_not_compared(screen, files)
     if awaited:
         _draw_wait(screen, folder, awaited)
@@ -283,8 +290,10 @@ def _continue_log(
         screen.command("See that it goes on:", folder.command("doctor"))
 
 
-def _draw_wait(screen: Screen, folder: Folder, awaited: Sequence[str]) -> None:
-    screen.say(Mark.WAITING, f"These witnesses have not answered: {names_text(awaited, limit=len(awaited))}.")
+def _draw_wait(screen: Screen, folder: DataDirectory, awaited: Sequence[str]) -> None:
+    screen.say(
+        Severity.WAITING, f"These witnesses have not answered: {names_text(awaited, limit=len(awaited))}."
+    )
     screen.add(
         "Until they have, the coordinator answers only reads. While it runs, a witness answers "
         "by running any command, such as quorumseal list."
@@ -307,14 +316,14 @@ def _draw_wait(screen: Screen, folder: Folder, awaited: Sequence[str]) -> None:
 def _warn_if_not_compared(screen: Screen, files: Sequence[Path]) -> None:
     if not any(map(is_status_file, files)):
         screen.say(
-            Mark.WARNING,
+            Severity.WARNING,
             "You did not name the published status.json, so a lost revocation could go unnoticed. "
             "If you can download that file, repeat this command and name it too.",
         )
 
 
 def _report_new_log(
-    settings: CoordinatorSettings, restored: Restored, files: Sequence[Path], *, as_json: bool
+    settings: CoordinatorSettings, restored: RestoreResult, files: Sequence[Path], *, as_json: bool
 ) -> None:
     state, key = restored.require_state(), fingerprint(settings.public_log_keys()[-1])
     lines = direct_members(settings, (each.name for each in agent_keys_of(state.policy)))
@@ -324,16 +333,19 @@ def _report_new_log(
         return
     screen = Screen(sys.stdout)
     screen.say(
-        Mark.WAITING, f"A new log for {settings.organisation} is proposed. It takes {root_text(state.root)}."
+        Severity.WAITING,
+        f"A new log for {settings.organisation} is proposed. It takes {root_text(state.root)}.",
     )
-    screen.say(Mark.WARNING, f"Whatever happened after {time_text(state.ledger.at)} is given up with it.")
+    screen.say(Severity.WARNING, f"Whatever happened after {time_text(state.ledger.at)} is given up with it.")
     screen.add("If a member's copy is missing, run this again with it before anybody signs.")
     screen.add("Requests that were open must be made again in the new log.")
     _warn_if_not_compared(screen, files)
     for text in _former_text(restored):
         screen.add(text)
     if all(map(is_loopback, settings.address.split(","))):
-        screen.say(Mark.WARNING, "Only this machine reaches it. For members elsewhere, it needs --address.")
+        screen.say(
+            Severity.WARNING, "Only this machine reaches it. For members elsewhere, it needs --address."
+        )
     screen.line()
     screen.line("Send each member their line. It moves their agent here, and shows what to sign.")
     draw_invitations(screen, lines.values())
@@ -342,16 +354,16 @@ def _report_new_log(
     screen.command("Before they do, run it:", settings.folder.command("coordinator run"))
 
 
-def _entries_text(restored: Restored) -> str:
+def _entries_text(restored: RestoreResult) -> str:
     return count_text(restored.entries, "entry is", "entries are")
 
 
-def _former_text(restored: Restored) -> tuple[str, ...]:
+def _former_text(restored: RestoreResult) -> tuple[str, ...]:
     return (f"The former database is kept in {restored.former}.",) if restored.former else ()
 
 
 def _restored_json(
-    settings: CoordinatorSettings, restored: Restored, files: Sequence[Path]
+    settings: CoordinatorSettings, restored: RestoreResult, files: Sequence[Path]
 ) -> dict[str, object]:
     compared = [str(file) for file in find_status_files(settings, files)]
     return {"done": True, "entries": restored.entries, "former": restored.former, "compared_with": compared}

@@ -7,8 +7,8 @@ from contextlib import closing
 from pathlib import Path
 from typing import Final
 
-from coordinator.operator.log_changes import make_log_key, propose_log
-from coordinator.server.database import check_database
+from coordinator.operator.log_proposals import make_log_key, propose_log
+from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
     CoordinatorSettings,
     add_folder_option,
@@ -17,14 +17,14 @@ from coordinator.server.settings import (
     read_settings,
 )
 from coordinator.storage.storage import Storage
-from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.governance.words import fingerprint, root_text
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.governance.formatting import fingerprint, root_text
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.sources import resolve_source
-from quorumseal.record.marks import Mark
+from quorumseal.record.severity import Severity
 from quorumseal.rules.state import LogState
-from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.untrusted_text import as_word
 
 ABOUT: Final = """\
 Replace the key that signs the log. The coordinator may run meanwhile.
@@ -47,12 +47,12 @@ def run(arguments: Namespace) -> int:
             state, keys = check_database(settings, storage), settings.public_log_keys()
             if state is None or state.policy.log.key not in keys:
                 reason = "The root has not yet signed the first policy of this log"
-                raise ExplainedError("coordinator.not_founded", reason, "Run this again once it has.")
+                raise UserFacingError("coordinator.not_founded", reason, "Run this again once it has.")
             if len(keys) > 1 and keys[-1] == state.policy.log.key and arguments.key is None:
                 _retire(settings, as_json=arguments.json)
             else:
                 _propose(settings, storage, state, arguments.key, as_json=arguments.json)
-    return Exit.DONE
+    return ExitCode.DONE
 
 
 def _propose(
@@ -65,7 +65,7 @@ def _propose(
         source = settings.log_key[-1] if len(settings.log_key) > 1 else make_log_key(settings)
     key = Key.of(settings.open_log_key(source).public)
     if key.id in {each.id for each in state.policy.keys}:
-        raise ExplainedError("usage.arguments", "The policy lists that key already", "Name another one.")
+        raise UserFacingError("usage.arguments", "The policy lists that key already", "Name another one.")
     # The settings first: the root must never sign for a key that the coordinator cannot find.
     change_setting(
         settings.folder, "log_key", [*(each for each in settings.log_key if each != source), source]
@@ -75,7 +75,7 @@ def _propose(
         print_json({"done": True, "proposed": fingerprint(key), "key": settings.source_of(source)})
         return
     screen = Screen(sys.stdout)
-    screen.say(Mark.WAITING, f"A new key for the log is proposed. It takes {root_text(state.root)}.")
+    screen.say(Severity.WAITING, f"A new key for the log is proposed. It takes {root_text(state.root)}.")
     screen.facts([("read to them", fingerprint(key)), ("keep a copy", as_word(settings.source_of(source)))])
     screen.add("Each standby needs that key, and the new log_key in its settings, before they sign.")
     screen.command("They run:", "quorumseal policy sign")
@@ -90,6 +90,6 @@ def _retire(settings: CoordinatorSettings, *, as_json: bool) -> None:
         print_json({"done": True, "key": settings.source_of(present), "retired": retired})
         return
     screen = Screen(sys.stdout)
-    screen.say(Mark.FACT, "The new key signs the log, and the settings name it alone.")
+    screen.say(Severity.FACT, "The new key signs the log, and the settings name it alone.")
     screen.facts(("destroy", as_word(each)) for each in retired)
     screen.command("Make a backup that has the change:", settings.folder.command("coordinator backup FILE"))

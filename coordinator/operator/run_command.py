@@ -10,12 +10,11 @@ import time
 from argparse import ArgumentParser, Namespace
 from typing import TYPE_CHECKING, Final
 
-from coordinator.process.running_log import configure_logging
+from coordinator.process.logging_setup import configure_logging
 from coordinator.server.settings import CoordinatorSettings, add_folder_option, in_folder, read_settings
 from coordinator.server.systemd import notify_systemd
-from quorumseal.cli.refusals import Exit
-from quorumseal.record.marks import Mark
-from quorumseal.refusal import Refusal
+from quorumseal.errors import ExitCode, QuorumsealError
+from quorumseal.record.severity import Severity
 from quorumseal.terminal.screen import Screen
 
 if TYPE_CHECKING:
@@ -56,12 +55,12 @@ def _serve(settings: CoordinatorSettings, *, as_json: bool) -> int:
         while coordinator.is_alive and not signals:
             time.sleep(_SECONDS_BETWEEN_LOOKS)
         notify_systemd("STOPPING=1")
-    if isinstance(coordinator.writer.failure, Refusal):
+    if isinstance(coordinator.writer.failure, QuorumsealError):
         raise coordinator.writer.failure
     if not signals:
         _log.critical("A part of the coordinator has ended. Keep this running log, and start it again")
-        return Exit.DEFECT
-    return Exit.DONE
+        return ExitCode.DEFECT
+    return ExitCode.DONE
 
 
 def _announce(settings: CoordinatorSettings, coordinator: "Coordinator", *, as_json: bool) -> None:
@@ -74,6 +73,6 @@ def _announce(settings: CoordinatorSettings, coordinator: "Coordinator", *, as_j
         sys.stdout.flush()
         return
     screen = Screen(sys.stdout)
-    screen.say(Mark.FACT, f"{said} on {coordinator.listening}")
+    screen.say(Severity.FACT, f"{said} on {coordinator.listening}")
     if is_serving and not is_founded:
-        screen.say(Mark.WAITING, "Leave it running. The founders can join now.")
+        screen.say(Severity.WAITING, "Leave it running. The founders can join now.")

@@ -15,13 +15,13 @@ from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Final, NoReturn, TextIO
 
-from quorumseal.cli.dialogue import can_ask
-from quorumseal.cli.files import reading
-from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.cli.prompts import can_ask
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.record.severity import Severity
+from quorumseal.system.files import reading
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.untrusted_text import as_word
 
 ABOUT: Final = """\
 Release a file of yours as a team of three would. You play alice, who asks, and
@@ -68,7 +68,7 @@ def run(arguments: Namespace) -> int:
         print_json({"done": True, "folder": str(kept), "bundle": str(bundle), "verify": verify})
     else:
         _draw_end(Screen(stream), f"{product} {version}", verify)
-    return Exit.DONE
+    return ExitCode.DONE
 
 
 def name_release(file_name: str) -> tuple[str, str]:
@@ -132,11 +132,11 @@ class _Drill:
         self._screen.line()
         if self._start(name, [*words, str(file)], at_terminal=True).wait():
             reason = f"{name} did not sign, so nothing is released"
-            raise ExplainedError("dialogue.declined", reason, "Run it again when you are ready.")
+            raise UserFacingError("dialogue.declined", reason, "Run it again when you are ready.")
         self._screen.line()
 
     def _show(self, happens: str, *commands: str) -> None:
-        self._screen.say(Mark.FACT, happens)
+        self._screen.say(Severity.FACT, happens)
         for command in commands:
             self._screen.add(f"$ quorumseal {command}", indent=GAP)
 
@@ -167,7 +167,7 @@ class _Drill:
 
     def _fail(self, name: str) -> NoReturn:
         sys.stderr.write(self._said(name))  # our own screens, which are safe to show
-        raise ExplainedError("drill.failed", f"The command of {name} failed", "What it said stands above.")
+        raise UserFacingError("drill.failed", f"The command of {name} failed", "What it said stands above.")
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:
@@ -213,7 +213,7 @@ def _keeping_only_on_success() -> Iterator[Path]:
 
 def _draw_end(screen: Screen, release: str, verify: str) -> None:
     screen.line()
-    screen.say(Mark.PROVED, f"{release} is released, as a drill: alice, bob and carol approved it")
+    screen.say(Severity.PROVED, f"{release} is released, as a drill: alice, bob and carol approved it")
     screen.add("The coordinator has stopped, and all keys are deleted.")
     if shutil.which("quorumseal") is None:
         programs = as_word(str(Path(sys.executable).parent))

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Final
 
-from quorumseal.value import Value
+from quorumseal.frozen import Frozen
 
 MIB: Final = 1 << 20
 MAX_OPEN_FILES: Final = 1 << 16
@@ -20,7 +20,7 @@ _MIN_WAIT_SECONDS: Final = 0.01
 """Shorter waits are added up: one for each call would take longer than answering it."""
 
 
-class Limits(Value):
+class Limits(Frozen):
     """How much one call, one caller and all callers together may take."""
 
     calls: int = 16_384

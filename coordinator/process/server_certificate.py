@@ -20,11 +20,10 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from quorumseal.cli.files import read_bytes
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.refusal import FormatError, Refusal
-from quorumseal.terminal.foreign_text import as_word
-from quorumseal.value import Value, field
+from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
+from quorumseal.frozen import Frozen, field
+from quorumseal.system.files import read_bytes
+from quorumseal.terminal.untrusted_text import as_word
 
 _VALID_FROM: Final = datetime(2000, 1, 1, tzinfo=UTC)
 _VALID_UNTIL: Final = datetime(9999, 12, 31, 23, 59, 59, tzinfo=UTC)
@@ -32,7 +31,7 @@ _MAX_PEM_BYTES: Final = 1 << 20
 _log = logging.getLogger(__name__)
 
 
-class ServerTls(Value):
+class ServerTls(Frozen):
     """A certificate with its chain, and its key unencrypted as TLS wants it, in PEM."""
 
     certificate: bytes
@@ -86,13 +85,13 @@ def read_tls(certificate: Path, key: Path) -> ServerTls:
     except (OSError, ValueError, FormatError):
         both = f"{as_word(str(certificate))} and {as_word(str(key))}"
         reason = f"{both} are not a certificate and its unencrypted key"
-        raise ExplainedError(
+        raise UserFacingError(
             "usage.settings", reason, "Put both back from the same copy, or have a new pair issued."
         ) from None
     return read
 
 
-class RenewedTls:
+class ReloadingTls:
     """The newest pair of files that fit together."""
 
     def __init__(self, certificate: Path, key: Path) -> None:
@@ -109,7 +108,7 @@ class RenewedTls:
                 try:
                     self.current = read_tls(*self._files)
                     _log.info("The certificate was read again")
-                except Refusal as refusal:
+                except QuorumsealError as refusal:
                     _log.warning("The former certificate stays in use: %s", refusal)
             return self.current.certificate, self.current.key
 

@@ -8,9 +8,8 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Final, Generic, TypeVar
 
-from coordinator.process.running_log import log_fields
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.refusal import Refusal
+from coordinator.process.logging_setup import log_fields
+from quorumseal.errors import QuorumsealError, UserFacingError
 
 _Item = TypeVar("_Item")
 _Answer = TypeVar("_Answer")
@@ -39,7 +38,7 @@ class BatchQueue(Generic[_Item, _Answer]):
                 raise shutting_down()
             if len(self._waiting) >= self._most:
                 reason = f"{self._most} calls wait for the writer already"
-                raise ExplainedError("coordinator.busy", reason, "Try again in a moment.")
+                raise UserFacingError("coordinator.busy", reason, "Try again in a moment.")
             answer: Future[_Answer] = Future()
             self._waiting.append((item, answer, time.monotonic()))
             self._changed.notify()
@@ -71,8 +70,10 @@ class BatchQueue(Generic[_Item, _Answer]):
             self._changed.notify()
 
 
-def shutting_down() -> ExplainedError:
-    return ExplainedError("coordinator.closing", "the coordinator is shutting down", "Try again in a moment.")
+def shutting_down() -> UserFacingError:
+    return UserFacingError(
+        "coordinator.closing", "the coordinator is shutting down", "Try again in a moment."
+    )
 
 
 class Worker:
@@ -121,7 +122,7 @@ class Worker:
                 return
             try:
                 pause = self._work()
-            except Refusal as refusal:
+            except QuorumsealError as refusal:
                 _log.warning("%s waits: %s", self.name, refusal, extra=log_fields(reason=refusal))
                 self._news.wait(_PAUSE_SECONDS)
             except Exception:

@@ -7,16 +7,16 @@ from datetime import datetime, timedelta
 from functools import partial
 from typing import Final
 
-from coordinator.log.head import Head
+from coordinator.log.head import LogHead
 from coordinator.log.tree import prove
 from coordinator.storage.transaction import Transaction
 from coordinator.writer.writer import Writer
 from quorumseal.kernel.documents import write_file, write_payload
 from quorumseal.kernel.status import StatusFile
 from quorumseal.proofs.signatures.dsse import sign_payload
-from quorumseal.rules import labels
-from quorumseal.rules.cases import Case
-from quorumseal.rules.history import Logged
+from quorumseal.rules import index_keys
+from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.publication import make_bundle, make_status
 
 STATUS_NAME: Final = "status.json"
@@ -25,7 +25,7 @@ _PLAUSIBLE_SILENCE: Final = (timedelta(days=1), timedelta(days=30))
 """A status is fresh for longer than the first, and is of no use after the second without a witness."""
 
 
-def write_bundle(case: Case, transaction: Transaction) -> bytes:
+def write_bundle(case: CeremonyState, transaction: Transaction) -> bytes:
     return write_file(make_bundle(case, transaction, partial(prove, transaction)))
 
 
@@ -38,7 +38,7 @@ class StatusSigner:
         self._signed: tuple[object, datetime, bytes | None] | None = None
         self._history = _RememberedCommits()
 
-    def find_status(self) -> tuple[Head | None, bytes | None]:
+    def find_status(self) -> tuple[LogHead | None, bytes | None]:
         """Return the head and its status file; there is none before witnesses have seen a status entry."""
         with self._turn:
             self._writer.require_serving()
@@ -57,13 +57,13 @@ class StatusSigner:
             self._signed = news, at, self._sign(head, at)
             return head, self._signed[2]
 
-    def _date_for(self, head: Head) -> datetime:
+    def _date_for(self, head: LogHead) -> datetime:
         """Consumers refuse a date in the future.  So trust an unconfirmed clock only where it is needed."""
         now, newest = self._writer.clock.now(), head.state.ledger.at
         shortest, longest = _PLAUSIBLE_SILENCE
         return now if self._writer.clock.has_agreed or shortest < now - newest <= longest else newest
 
-    def _sign(self, head: Head, at: datetime) -> bytes | None:
+    def _sign(self, head: LogHead, at: datetime) -> bytes | None:
         with self._writer.storage.reading(head.state.size) as transaction:
             self._history.move_to(transaction, head.state.first)
             found = make_status(head.state, self._history, partial(prove, transaction), at=at)
@@ -78,17 +78,19 @@ class _RememberedCommits:
     """A history that reads each commit once: a status lists those of all years."""
 
     def __init__(self) -> None:
-        self._commits: list[Logged] = []
+        self._commits: list[StoredEntry] = []
         self._first = self._size = 0
 
     def move_to(self, transaction: Transaction, first: int) -> None:
         if first != self._first or transaction.size < self._size:
             self._commits, self._first, self._size = [], first, 0
-        found = transaction.find(labels.COMMITS, newest=transaction.size - self._size)
+        found = transaction.find(index_keys.COMMITS, newest=transaction.size - self._size)
         self._commits += (each for each in found if each.position >= self._size)
         self._transaction, self._size = transaction, transaction.size
 
-    def find(self, label: str, *, newest: int | None = None, before: int | None = None) -> Sequence[Logged]:
-        if label != labels.COMMITS or newest is not None:
+    def find(
+        self, label: str, *, newest: int | None = None, before: int | None = None
+    ) -> Sequence[StoredEntry]:
+        if label != index_keys.COMMITS or newest is not None:
             return self._transaction.find(label, newest=newest, before=before)
         return [each for each in self._commits if before is None or each.position < before]

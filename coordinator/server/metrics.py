@@ -9,13 +9,13 @@ from prometheus_client.core import GaugeMetricFamily
 from prometheus_client.registry import Collector
 
 from coordinator.process.metrics import COUNTED
-from coordinator.server.monitor import Health
+from coordinator.server.monitoring_server import Health
+from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
 from quorumseal.rules.state import LogState
-from quorumseal.value import Value
 
 
-class Readings(Value):
+class MetricsSnapshot(Frozen):
     """A coordinator at one moment."""
 
     health: Health
@@ -28,7 +28,7 @@ class Readings(Value):
 class Metrics(Collector):
     """What is read at each scrape, what was counted, and the memory and files of this process."""
 
-    def __init__(self, read: Callable[[], Readings]) -> None:
+    def __init__(self, read: Callable[[], MetricsSnapshot]) -> None:
         self._read, self._registry = read, CollectorRegistry()
         for collector in (self, *COUNTED):
             self._registry.register(collector)
@@ -47,7 +47,7 @@ class Metrics(Collector):
         yield faults
 
 
-def _gauges(now: Readings) -> Iterator[tuple[str, str, float]]:
+def _gauges(now: MetricsSnapshot) -> Iterator[tuple[str, str, float]]:
     yield "serving", "1 if it serves, 0 if it stands by", now.health.is_serving
     yield "oldest_write_seconds", "how long the oldest unanswered write has waited", now.oldest_write_seconds
     yield "calls_in_progress", "those of agents that wait for news included", now.calls_in_progress

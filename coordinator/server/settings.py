@@ -10,18 +10,18 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Final
 
-from coordinator.process.running_log import LineFormat
+from coordinator.process.logging_setup import LoggingFormat
 from coordinator.server.addresses import are_reachable, is_address
-from quorumseal.cli.files import replace_file
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.cli.settings import reading_settings
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen, field
 from quorumseal.kernel.signers import Key
 from quorumseal.keys.sources import SSH_AGENT, read_public_key, resolve_source, unlock_key
 from quorumseal.proofs.signatures.keys import PrivateKey, Scheme
-from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import check_name
-from quorumseal.terminal.foreign_text import as_word
-from quorumseal.value import Value, field
+from quorumseal.system.files import replace_file
+from quorumseal.system.settings import reading_settings
+from quorumseal.terminal.untrusted_text import as_word
 
 DEFAULT_FOLDER: Final = "quorumseal-coordinator"
 SETTINGS_FILE: Final = "coordinator.toml"
@@ -29,7 +29,7 @@ POLICY_FILE: Final = "policy.toml"
 """What the founders will sign.  Once they have, nothing reads it."""
 
 
-class Folder(Value):
+class DataDirectory(Frozen):
     """``--folder``, ``$QUORUMSEAL_FOLDER`` or ``./quorumseal-coordinator``."""
 
     path: Path
@@ -37,7 +37,7 @@ class Folder(Value):
     """By the option, which the next command then needs, too."""
 
     @classmethod
-    def usual(cls) -> "Folder":
+    def usual(cls) -> "DataDirectory":
         return cls(path=Path(os.environ.get("QUORUMSEAL_FOLDER") or DEFAULT_FOLDER), is_named=False)
 
     @property
@@ -48,7 +48,7 @@ class Folder(Value):
         """Return a command about this folder, ready to be pasted."""
         return f"quorumseal {words}" + (f" --folder {as_word(str(self.path))}" if self.is_named else "")
 
-    def complete(self, refusal: ExplainedError) -> ExplainedError:
+    def complete(self, refusal: UserFacingError) -> UserFacingError:
         """Name this folder in a refusal's command: the parts that refuse do not know it."""
         if refusal.command.startswith("quorumseal coordinator ") and "--folder" not in refusal.command:
             refusal.command = self.command(refusal.command.removeprefix("quorumseal "))
@@ -56,12 +56,12 @@ class Folder(Value):
 
 
 @contextmanager
-def in_folder(option: str | None) -> Iterator[Folder]:
+def in_folder(option: str | None) -> Iterator[DataDirectory]:
     """Yield the folder that a command works in."""
-    folder = Folder(path=Path(option)) if option else Folder.usual()
+    folder = DataDirectory(path=Path(option)) if option else DataDirectory.usual()
     try:
         yield folder
-    except ExplainedError as refusal:
+    except UserFacingError as refusal:
         folder.complete(refusal)
         raise
 
@@ -70,10 +70,10 @@ def add_folder_option(parser: ArgumentParser) -> None:
     parser.add_argument("--folder", metavar="DIR", help=f"default: $QUORUMSEAL_FOLDER, or ./{DEFAULT_FOLDER}")
 
 
-class CoordinatorSettings(Value):
+class CoordinatorSettings(Frozen):
     """What a coordinator needs before it starts.  In the file, paths begin in its folder."""
 
-    folder: Folder
+    folder: DataDirectory
     organisation: str
     listen: str
     address: str
@@ -87,7 +87,7 @@ class CoordinatorSettings(Value):
     tls_key: Path
     publish_to: tuple[Path, ...]
     metrics: str | None
-    log_format: LineFormat
+    log_format: LoggingFormat
     max_calls: int | None
 
     def source_of(self, log_key: str) -> str:
@@ -99,7 +99,7 @@ class CoordinatorSettings(Value):
 
     def _require_source(self, log_key: str) -> str:
         if self.is_missing(log_key):
-            raise ExplainedError(
+            raise UserFacingError(
                 "usage.settings",
                 f"The log's key {as_word(self.source_of(log_key))} is not there",
                 "Put your copy back, or correct log_key in the settings. If it is lost for good:",
@@ -111,25 +111,25 @@ class CoordinatorSettings(Value):
         key = unlock_key(self._require_source(log_key), self.passphrase_file)
         if key.public.scheme is not Scheme.ED25519:
             reason = f"{as_word(log_key)} cannot sign a log: it is no plain Ed25519 key"
-            raise ExplainedError("usage.settings", reason, "Name another key.")
+            raise UserFacingError("usage.settings", reason, "Name another key.")
         return key
 
     def public_log_keys(self) -> list[Key]:
         return [Key.of(read_public_key(self._require_source(each))) for each in self.log_key]
 
 
-def read_settings(folder: Folder) -> CoordinatorSettings:
+def read_settings(folder: DataDirectory) -> CoordinatorSettings:
     if not os.path.lexists(folder.settings_file) and (
         os.access(folder.path, os.X_OK) or not os.path.lexists(folder.path)
     ):
         reason = f"There is no coordinator in {as_word(str(folder.path))}"
         next_step = "Name its folder with --folder, or set one up: quorumseal coordinator init --help"
-        raise ExplainedError("usage.settings", reason, next_step)
+        raise UserFacingError("usage.settings", reason, next_step)
     with reading_settings(folder.settings_file) as fields:
         return _read(fields, folder)
 
 
-def _read(fields: Fields, folder: Folder) -> CoordinatorSettings:
+def _read(fields: FieldReader, folder: DataDirectory) -> CoordinatorSettings:
     def path(name: str) -> Path:
         return folder.path.absolute() / fields.text(name)
 
@@ -151,7 +151,9 @@ def _read(fields: Fields, folder: Folder) -> CoordinatorSettings:
         tls_key=path("tls_key"),
         publish_to=tuple(folder.path.absolute() / each for each in published),
         metrics=_address(fields, "metrics") if "metrics" in fields else None,
-        log_format=fields.choice("log_format", LineFormat) if "log_format" in fields else LineFormat.TEXT,
+        log_format=fields.choice("log_format", LoggingFormat)
+        if "log_format" in fields
+        else LoggingFormat.TEXT,
         max_calls=fields.integer("max_calls", at_least=16) if "max_calls" in fields else None,
     )
 
@@ -162,13 +164,13 @@ def locate_database(text: str, start: Path) -> str:
     return text if "://" in file else str(start.absolute() / file)
 
 
-def _address(fields: Fields, name: str) -> str:
+def _address(fields: FieldReader, name: str) -> str:
     if not is_address(fields.text(name)):
         raise fields.invalid_field(name, "HOST:PORT")
     return fields.text(name)
 
 
-def _texts(fields: Fields, name: str) -> tuple[str, ...]:
+def _texts(fields: FieldReader, name: str) -> tuple[str, ...]:
     return tuple(fields.texts(name)) if isinstance(fields.value(name), list) else (fields.text(name),)
 
 
@@ -176,7 +178,7 @@ def setting_line(name: str, value: str | list[str]) -> str:
     return f"{name} = {json.dumps(value, ensure_ascii=False)}"
 
 
-def change_setting(folder: Folder, name: str, value: str | list[str]) -> None:
+def change_setting(folder: DataDirectory, name: str, value: str | list[str]) -> None:
     """Replace one setting; comments and all others stay as the operator wrote them."""
     written = rf"""(?m)^[ \t]*{name}[ \t]*=[ \t]*(\[[^]]*\]|"(\\.|[^"\\\n])+"|'[^'\n]+')"""
     text, found = re.subn(
@@ -184,5 +186,5 @@ def change_setting(folder: Folder, name: str, value: str | list[str]) -> None:
     )
     if not found:
         reason = f"{as_word(str(folder.settings_file))} has {name} in a form that cannot be changed"
-        raise ExplainedError("usage.settings", reason, f"Write there: {setting_line(name, value)}")
+        raise UserFacingError("usage.settings", reason, f"Write there: {setting_line(name, value)}")
     replace_file(str(folder.settings_file), text.encode())

@@ -21,12 +21,12 @@ from sqlalchemy import URL, Connection, func, make_url, select
 from sqlalchemy.exc import ArgumentError, InterfaceError, OperationalError, SQLAlchemyError
 from sqlalchemy.exc import TimeoutError as PoolTimeoutError
 
-from coordinator.storage.failures import RESTORE, CannotWriteError, StorageFailedError
+from coordinator.storage.errors import RESTORE, CannotWriteError, StorageFailedError
 from coordinator.storage.files import open_own_file
-from coordinator.storage.postgresql import WRITE_TIMEOUTS, Connections
+from coordinator.storage.postgresql import WRITE_TIMEOUTS, PostgresConnections
 from coordinator.storage.sessions import TURN_LOCK, RunningCoordinator, read_coordinators, read_lock_holder
 from coordinator.storage.sqlite import sqlite_engine
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
 
 MAX_READ_CONNECTIONS: Final = 8
 _PROBE_BYTES: Final = 256 << 10
@@ -48,7 +48,7 @@ class Engines:
     def __init__(self, database: str) -> None:
         self.url, self.file = read_url(database), file_of(database)
         self.postgresql = self.file is None
-        self.connections = Connections(self.url)
+        self.connections = PostgresConnections(self.url)
         if self.file is None:
             pool = partial(self.connections.engine, max_overflow=0, pool_pre_ping=True)
             self._writes = pool(WRITE_TIMEOUTS, pool_size=4)
@@ -140,7 +140,7 @@ def read_url(database: str) -> URL:
                 return url.set(drivername="postgresql+psycopg")
             case "sqlite" if url.database and url.database != ":memory:":
                 return read_url(url.database)
-    raise ExplainedError(
+    raise UserFacingError(
         "usage.database",
         "the database is neither a file nor postgresql://…",
         "Correct it; write %40 for an @ in a name or password.",

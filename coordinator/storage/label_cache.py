@@ -4,7 +4,7 @@
 from collections.abc import Sequence
 from typing import Final
 
-from quorumseal.rules.history import Logged
+from quorumseal.rules.log_store import StoredEntry
 
 MAX_CACHED_BYTES: Final = 4 << 20
 """Of entries as they are stored; in memory each of these bytes takes about five."""
@@ -15,17 +15,17 @@ class LabelCache:
     """All stored entries of some labels.  When it is full it starts anew, and what is hot is soon back."""
 
     def __init__(self) -> None:
-        self._found: dict[str, list[Logged]] = {}
+        self._found: dict[str, list[StoredEntry]] = {}
         self._bytes = 0
 
-    def find(self, label: str) -> Sequence[Logged] | None:
+    def find(self, label: str) -> Sequence[StoredEntry] | None:
         return self._found.get(label)
 
-    def keep(self, label: str, found: Sequence[Logged]) -> None:
+    def keep(self, label: str, found: Sequence[StoredEntry]) -> None:
         self._found[label] = [*found]
         self._count(_BYTES_PER_LABEL + sum(len(each.entry.data) for each in found))
 
-    def add(self, label: str, logged: Logged) -> None:
+    def add(self, label: str, logged: StoredEntry) -> None:
         if label in self._found:
             self._found[label].append(logged)
             self._count(len(logged.entry.data))

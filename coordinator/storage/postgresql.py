@@ -14,8 +14,8 @@ from weakref import WeakSet
 from sqlalchemy import Connection, Engine, create_engine, event
 from sqlalchemy.engine import URL
 
-from coordinator.storage.failures import StorageFailedError
-from quorumseal.cli.refusals import ExplainedError
+from coordinator.storage.errors import StorageFailedError
+from quorumseal.errors import UserFacingError
 
 MAX_SILENCE_SECONDS: Final = 5
 """After this many seconds of silence, PostgreSQL ends a transaction that writes."""
@@ -36,7 +36,7 @@ WRITE_TIMEOUTS: Final = {
 """Seconds, for transactions that write: a client that freezes in a transaction must not stop others."""
 
 
-class Connections:
+class PostgresConnections:
     """All connections of one process to a PostgreSQL database."""
 
     def __init__(self, url: URL) -> None:
@@ -50,7 +50,7 @@ class Connections:
         try:
             engine = create_engine(self._url, connect_args=options | unprepared, hide_parameters=True, **pool)
         except ImportError:
-            raise ExplainedError(
+            raise UserFacingError(
                 "usage.extra",
                 "the driver for PostgreSQL is not installed",
                 "Install it, in the checkout that you installed from:",

@@ -7,7 +7,7 @@ from typing import Final
 from sqlalchemy import Connection, func, select
 
 from coordinator.storage.postgresql import MAX_SILENCE_SECONDS
-from quorumseal.value import Value
+from quorumseal.frozen import Frozen
 
 WRITER_LOCK: Final = int.from_bytes(b"writer")
 """Held by the one coordinator that writes, in a transaction that stays open (see ``writer_session``)."""
@@ -48,7 +48,7 @@ _LOCK_HOLDER: Final = f"""
     ORDER BY xact_start LIMIT 1"""  # noqa: S608 - constants
 
 
-class RunningCoordinator(Value, kw_only=False):
+class RunningCoordinator(Frozen, kw_only=False):
     """A coordinator that is connected to a database."""
 
     machine: str
@@ -82,7 +82,7 @@ def end_silent_writer(connection: Connection) -> None:
     connection.exec_driver_sql(_END_SILENT_WRITER)
 
 
-class LockHolder(Value, kw_only=False):
+class LockHolder(Frozen, kw_only=False):
     """A session that has locked the head of the log."""
 
     pid: int

@@ -12,7 +12,7 @@ from sqlalchemy import URL, Connection, Engine, create_engine, event
 
 from coordinator.storage.files import open_own_file
 from coordinator.storage.postgresql import closed_on_refusal
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
 
 BUSY_MILLISECONDS: Final = 10_000
 # The pragma, the value to set, and the value that it must have then.
@@ -54,12 +54,12 @@ def lock_file(database: Path) -> int:
         descriptor = open_own_file(real.with_name(f"{real.name}.lock"))
     except OSError as error:
         reason = f"nothing can be written to {real.parent}: {error.strerror}"
-        raise ExplainedError("usage.file", reason, "Check that you may write in that folder.") from None
+        raise UserFacingError("usage.file", reason, "Check that you may write in that folder.") from None
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError:
         os.close(descriptor)
-        raise ExplainedError(
+        raise UserFacingError(
             "coordinator.running",
             f"a coordinator already runs on {database}",
             "Stop that one first. Standbys need PostgreSQL.",
@@ -78,7 +78,7 @@ def _set_pragmas(connection: sqlite3.Connection) -> None:
     for name, _, expected in _PRAGMAS:
         (got,) = connection.execute(f"PRAGMA {name}").fetchone()
         if got != expected:
-            raise ExplainedError(
+            raise UserFacingError(
                 "coordinator.storage_unsafe",
                 f"SQLite has to have {name} = {expected} here, and keeps {got}",
                 "Put the database on a local file system that supports write-ahead logging.",

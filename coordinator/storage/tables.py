@@ -16,9 +16,9 @@ from sqlalchemy import (
     select,
 )
 
-from coordinator.storage.failures import RESTORE
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.terminal.foreign_text import as_word
+from coordinator.storage.errors import RESTORE
+from quorumseal.errors import UserFacingError
+from quorumseal.terminal.untrusted_text import as_word
 
 FORMAT: Final = 1
 VERSION: Final = 2
@@ -87,7 +87,7 @@ _NAMES: Final = {
 _TABLE_OF_FORMAT_0: Final = "log_head"
 
 
-class OlderDatabaseError(ExplainedError):
+class OlderDatabaseError(UserFacingError):
     """Until it is upgraded, it can only be backed up or replaced."""
 
     def __init__(self, version: int) -> None:
@@ -104,7 +104,7 @@ def find_organisation(connection: Connection, expected: str | None) -> str | Non
     """Return whose database this is, or None without tables; refuse one that no coordinator may use."""
     names = {*connection.exec_driver_sql(_NAMES[connection.dialect.name]).scalars()}
     if _TABLE_OF_FORMAT_0 in names:
-        raise ExplainedError(
+        raise UserFacingError(
             "coordinator.database_format",
             "this database is of format 0, which this quorumseal does not read",
             "Name an empty database, and found the organisation anew.",
@@ -121,7 +121,7 @@ def find_organisation(connection: Connection, expected: str | None) -> str | Non
     if row.format != FORMAT or row.version > VERSION:
         raise newer_database()
     if expected not in (None, row.organisation):
-        raise ExplainedError(
+        raise UserFacingError(
             "coordinator.other_organisation",
             f"this database belongs to {as_word(row.organisation)}, not to {expected}",
             "Name this organisation's own database.",
@@ -133,8 +133,8 @@ def find_organisation(connection: Connection, expected: str | None) -> str | Non
     return str(row.organisation)
 
 
-def newer_database() -> ExplainedError:
-    return ExplainedError(
+def newer_database() -> UserFacingError:
+    return UserFacingError(
         "coordinator.database_format",
         "a newer quorumseal made or upgraded this database",
         "Install the newer one here, too, in its checkout:",
@@ -142,8 +142,8 @@ def newer_database() -> ExplainedError:
     )
 
 
-def incomplete() -> ExplainedError:
-    return ExplainedError(
+def incomplete() -> UserFacingError:
+    return UserFacingError(
         "coordinator.incomplete",
         "parts of this database are missing, as after a restore that broke off",
         "Restore it again:",

@@ -3,8 +3,8 @@
 
 from collections.abc import Callable, Sequence
 
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.kernel.policy import Log
+from quorumseal.errors import UserFacingError
+from quorumseal.kernel.policy import LogConfig
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.keys import PrivateKey
 
@@ -20,16 +20,16 @@ class LogKeys:
         """The operator may have made the next key since the start."""
         self._held = {**self._held, **{Key.of(key.public): key for key in self._read_keys()}}
 
-    def find_refusal(self, log: Log) -> ExplainedError | None:
+    def find_refusal(self, log: LogConfig) -> UserFacingError | None:
         if log.key in self._held:
             return None
-        return ExplainedError(
+        return UserFacingError(
             "coordinator.log_key",
             "this coordinator lacks the key that the policy names for the log",
             "Put that key here and start again, or have the root sign the proposal for a new log.",
         )
 
-    def key_for(self, log: Log) -> PrivateKey:
+    def key_for(self, log: LogConfig) -> PrivateKey:
         if log.key not in self._held:
             self.read_again()
         if refusal := self.find_refusal(log):

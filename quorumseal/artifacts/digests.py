@@ -7,19 +7,19 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Final
 
-from quorumseal.cli.files import not_plain, open_plain_file, reading
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.kernel.files import File
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.artifact_files import ArtifactFile
+from quorumseal.system.files import not_plain, open_plain_file, reading
 from quorumseal.terminal.screen import Progress
-from quorumseal.value import Value
+from quorumseal.terminal.untrusted_text import as_word
 
 _PIECE_BYTES: Final = 64 << 10  # stays in the processor's cache: with 1 MiB, hashing took a third longer
 _SAME_FOLDER: Final = rf"([/{re.escape(os.sep)}]\.?)+\Z"
 """An end such as ``/`` or ``/.``, which would make the system follow a link."""
 
 
-class FoundFile(Value):
+class UnhashedFile(Frozen):
     """A file that is not yet hashed."""
 
     path: str
@@ -27,11 +27,11 @@ class FoundFile(Value):
     name_in_folder: str | None = None
 
 
-def find_files(paths: Iterable[str], *, excluded: Iterable[str] = ()) -> list[FoundFile]:
+def find_files(paths: Iterable[str], *, excluded: Iterable[str] = ()) -> list[UnhashedFile]:
     """Return the files that these paths are or hold; a folder's are without the ``excluded`` ones."""
     # Not by inode, nor by where a link leads: a bundle that is also a script in the folder counts there.
     left_out = set(map(os.path.abspath, excluded))
-    found: list[FoundFile] = []
+    found: list[UnhashedFile] = []
     for path in paths:
         if not os.path.isdir(path):
             found.append(find_file(path))
@@ -39,20 +39,20 @@ def find_files(paths: Iterable[str], *, excluded: Iterable[str] = ()) -> list[Fo
         _refuse_link(path)
         inside = [each for each in _walk(path) if os.path.abspath(each.path) not in left_out]
         if not inside:
-            raise ExplainedError(
+            raise UserFacingError(
                 "usage.file", f"{as_word(path)} holds no files", "Name the files themselves."
             )
         found += sorted(inside, key=lambda each: os.fsencode(each.name_in_folder or ""))
     return found
 
 
-def find_file(path: str) -> FoundFile:
+def find_file(path: str) -> UnhashedFile:
     _refuse_link(path)
     with open_plain_file(path) as file:
-        return FoundFile(path=path, size=os.fstat(file.fileno()).st_size)
+        return UnhashedFile(path=path, size=os.fstat(file.fileno()).st_size)
 
 
-def hash_files(found: Sequence[FoundFile], progress: Progress) -> tuple[File, ...]:
+def hash_files(found: Sequence[UnhashedFile], progress: Progress) -> tuple[ArtifactFile, ...]:
     total, done = sum(each.size for each in found), 0
     files, buffer = [], memoryview(bytearray(_PIECE_BYTES))
     try:
@@ -64,7 +64,7 @@ def hash_files(found: Sequence[FoundFile], progress: Progress) -> tuple[File, ..
                     done += count
                     progress(done, total)
             path = each.name_in_folder or each.path.replace(os.sep, "/")
-            files.append(File(path=path, sha256=digest.digest(), in_folder=in_folder))
+            files.append(ArtifactFile(path=path, sha256=digest.digest(), in_folder=in_folder))
     finally:
         progress(total, total)
     return tuple(files)
@@ -73,10 +73,10 @@ def hash_files(found: Sequence[FoundFile], progress: Progress) -> tuple[File, ..
 def _refuse_link(path: str) -> None:
     """It may lead elsewhere for the program that uses it."""
     if os.path.islink(re.sub(_SAME_FOLDER, "", path)):
-        raise ExplainedError("usage.file", f"{as_word(path)} is a link", "Name the file or folder itself.")
+        raise UserFacingError("usage.file", f"{as_word(path)} is a link", "Name the file or folder itself.")
 
 
-def _walk(top: str) -> Iterator[FoundFile]:
+def _walk(top: str) -> Iterator[UnhashedFile]:
     """Skip nothing: what is not hashed would still be installed.  A link could lead elsewhere tomorrow."""
     folders = [(top, "")]
     while folders:
@@ -87,6 +87,6 @@ def _walk(top: str) -> Iterator[FoundFile]:
                 if entry.is_dir(follow_symlinks=False):
                     folders.append((entry.path, f"{name}/"))
                 elif entry.is_file(follow_symlinks=False):
-                    yield FoundFile(path=entry.path, size=entry.stat().st_size, name_in_folder=name)
+                    yield UnhashedFile(path=entry.path, size=entry.stat().st_size, name_in_folder=name)
                 else:
                     raise not_plain(entry.path)

@@ -16,8 +16,8 @@ from typing import Final
 from urllib.parse import quote, unquote, urlsplit
 
 from quorumseal.artifacts.finder import HashedFile
-from quorumseal.cli.http_client import FetchLimits, NoAnswerError, fetch_pieces
 from quorumseal.kernel.documents import Subject
+from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_pieces
 from quorumseal.terminal.screen import Progress
 
 MAX_DOWNLOAD_BYTES: Final = 64 << 30
@@ -44,13 +44,13 @@ def check_address(url: str, address: str | None, *, prefixes: Sequence[str]) -> 
     """Refuse a URL, or one of the IP addresses of its host."""
     is_own, is_https = is_allowed(url, prefixes), urlsplit(url).scheme == "https"
     if not is_own and not is_https:
-        raise NoAnswerError("its address is not https")
+        raise HttpRequestError("its address is not https")
     if address is None:
         return
     if not is_https and not _read_ip_address(address).is_loopback:
-        raise NoAnswerError("its address is not https")
+        raise HttpRequestError("its address is not https")
     if not is_own and not is_public_address(address):
-        raise NoAnswerError("its address is inside your network, and not under fetch in your settings")
+        raise HttpRequestError("its address is inside your network, and not under fetch in your settings")
 
 
 def is_public_address(address: str) -> bool:
@@ -72,7 +72,7 @@ def _read_ip_address(address: str) -> IPv4Address | IPv6Address:
 def download_artifacts(
     address: str, artifacts: Sequence[Subject], folder: str, prefixes: Sequence[str], progress: Progress
 ) -> list[HashedFile]:
-    """Fetch artifacts into a private folder; the first failure ends it with a ``NoAnswerError``."""
+    """Fetch artifacts into a private folder; the first failure ends it with a ``HttpRequestError``."""
     room = min(MAX_DOWNLOAD_BYTES, shutil.disk_usage(folder).free * 3 // 4)
     began, done, downloaded = time.monotonic(), 0, []
     try:
@@ -96,7 +96,7 @@ def download_artifacts(
                 HashedFile(artifact=artifact, path=path, sha256=digest.digest(), is_downloaded=True)
             )
     except OSError as error:
-        raise NoAnswerError(f"this machine cannot keep the files: {error.strerror}") from None
+        raise HttpRequestError(f"this machine cannot keep the files: {error.strerror}") from None
     finally:
         progress(done, done)
     return downloaded

@@ -5,18 +5,17 @@ import os
 from collections.abc import Iterable, Sequence
 from unicodedata import normalize
 
-from quorumseal.artifacts.digests import FoundFile, find_file, hash_files
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.artifacts.digests import UnhashedFile, find_file, hash_files
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.artifact_files import ArtifactFile, match_files
 from quorumseal.kernel.documents import Subject
-from quorumseal.kernel.files import File, match_files
 from quorumseal.kernel.statements import Request
-from quorumseal.refusal import Refusal
-from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.screen import Progress
-from quorumseal.value import Value
+from quorumseal.terminal.untrusted_text import as_word
 
 
-class HashedFile(Value):
+class HashedFile(Frozen):
     """A file that was hashed here, and the artifact that it should be."""
 
     artifact: Subject
@@ -59,18 +58,18 @@ def find_artifacts(
     ]
 
 
-def _artifact_of(request: Request, found: FoundFile, sha256: bytes) -> Subject:
+def _artifact_of(request: Request, found: UnhashedFile, sha256: bytes) -> Subject:
     """Return the artifact that a file is called, or else the one with its bytes, or else the only one."""
     path = found.path.replace(os.sep, "/")
     try:
-        return match_files(request, [File(path=path, sha256=sha256)], renamed=True)[0]
-    except Refusal as refusal:
+        return match_files(request, [ArtifactFile(path=path, sha256=sha256)], renamed=True)[0]
+    except QuorumsealError as refusal:
         files = [each for each in request.artifacts if each.uri is None]
         called = [each for each in files if each.digest.sha256.hex() == refusal.facts.get("approved")]
         if called or len(files) == 1:
             return (called or files)[0]
     reason = f"{as_word(found.path)} is not part of {request.product} {request.version}"
-    raise ExplainedError("artifact.other", reason, "Name its files, or the folder that holds them.")
+    raise UserFacingError("artifact.other", reason, "Name its files, or the folder that holds them.")
 
 
 def _find_below(folders: Iterable[str], name: str) -> str | None:

@@ -3,8 +3,8 @@
 
 from typing import Final
 
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.terminal.foreign_text import visible
+from quorumseal.errors import UserFacingError
+from quorumseal.terminal.untrusted_text import visible
 
 _NEXT_STEPS: Final = {
     "image.reference": "Write it as you would after docker pull.",
@@ -14,7 +14,7 @@ _NEXT_STEPS: Final = {
 }
 
 
-class ImageError(ExplainedError):
+class ImageError(UserFacingError):
     """Its reason may quote a registry."""
 
     def __init__(self, code: str, reason: str, next_step: str = "") -> None:

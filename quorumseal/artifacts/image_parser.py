@@ -17,9 +17,9 @@ from collections.abc import Callable, Mapping
 from typing import Any, Final, NoReturn
 
 from quorumseal.artifacts.image_errors import ImageError
+from quorumseal.errors import quoted
+from quorumseal.frozen import Frozen, field, replace
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.refusal import quoted
-from quorumseal.value import Value, field, replace
 
 MANIFEST: Final = "application/vnd.oci.image.manifest.v1+json"
 INDEX: Final = "application/vnd.oci.image.index.v1+json"
@@ -72,7 +72,7 @@ _SETTING_TYPES: Final[Mapping[str, type]] = {
 }
 
 
-class Descriptor(Value):
+class Descriptor(Frozen):
     """A reference from a manifest or an index to a blob or to another manifest."""
 
     media_type: str
@@ -81,7 +81,7 @@ class Descriptor(Value):
     annotations: tuple[tuple[str, str], ...] = ()
 
 
-class Configuration(Value):
+class Configuration(Frozen):
     """What an image's configuration says. All texts are chosen by whoever built the image."""
 
     platform: str
@@ -93,7 +93,7 @@ class Configuration(Value):
     """The digests of the uncompressed layers, or None if it describes no file system."""
 
 
-class Platform(Value):
+class Platform(Frozen):
     """An image for one kind of machine, or an artifact."""
 
     name: str
@@ -117,7 +117,7 @@ class Platform(Value):
         return sum(layer.size for layer in self.layers)
 
 
-class Image(Value):
+class Image(Frozen):
     """The image that one digest names."""
 
     digest: str

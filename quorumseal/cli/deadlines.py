@@ -5,13 +5,12 @@ from argparse import ArgumentParser, ArgumentTypeError
 from datetime import UTC, datetime, timedelta, tzinfo
 from typing import Final
 
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.kernel.policy import Rule
 from quorumseal.kernel.statements import MAX_OPEN_TIME
-from quorumseal.refusal import FormatError
 from quorumseal.rules.calendar import Span, add_span, read_span
 from quorumseal.rules.notes import Unreadable, require_readable
-from quorumseal.rules.terms import Terms
+from quorumseal.rules.policy_settings import PolicySettings
 
 MIN_ROOM: Final = timedelta(days=7)
 """For each extension, and once more for a witness to come: after the expiry, none helps."""
@@ -22,7 +21,7 @@ def add_deadline_option(parser: ArgumentParser, about: str, *, required: bool = 
     parser.add_argument("--deadline", type=_read_span, required=required, metavar="TIME", help=about)
 
 
-def end_of(span: Span, start: datetime, terms: Terms | Unreadable) -> datetime:
+def end_of(span: Span, start: datetime, terms: PolicySettings | Unreadable) -> datetime:
     if isinstance(span, timedelta):
         return start.astimezone(UTC) + span
     calendar = require_readable(terms).calendar
@@ -30,7 +29,7 @@ def end_of(span: Span, start: datetime, terms: Terms | Unreadable) -> datetime:
 
 
 def plan_times(
-    span: Span | None, rule: Rule | None, terms: Terms | Unreadable, *, at: datetime
+    span: Span | None, rule: Rule | None, terms: PolicySettings | Unreadable, *, at: datetime
 ) -> tuple[datetime, datetime]:
     """Return the deadline and the expiry.  Only the expiry binds a dishonest coordinator, so it is near."""
     latest = at + (rule.lasts if rule and rule.lasts else MAX_OPEN_TIME)
@@ -50,7 +49,7 @@ def _load_zone(name: str) -> tzinfo:
         return ZoneInfo(name)
     except (LookupError, ValueError, OSError):
         reason = f"This machine does not know the time zone {name}"
-        raise ExplainedError("usage.zone", reason, "Install tzdata, or say --deadline 3d.") from None
+        raise UserFacingError("usage.zone", reason, "Install tzdata, or say --deadline 3d.") from None
 
 
 def _read_span(text: str) -> Span:

@@ -9,15 +9,14 @@ from importlib import import_module
 from pathlib import Path
 from typing import Final
 
-from quorumseal.cli.diagnoses import Diagnosis, refused, wrong
-from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.record.marks import Mark
-from quorumseal.refusal import Refusal
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.cli.diagnostics import DiagnosticResult, refused, wrong
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
+from quorumseal.frozen import Frozen, plain
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.words import count_text
-from quorumseal.value import Value, plain
+from quorumseal.terminal.untrusted_text import as_word
 
 ABOUT: Final = """\
 Try everything that an agent or a coordinator needs, and say what to do about
@@ -27,7 +26,7 @@ It ends with 3 if something is wrong, so it is also the health check of a
 running coordinator. Warnings end with 0."""
 
 
-class _Program(Value, kw_only=False):
+class _Program(Frozen, kw_only=False):
     name: str
     module: str
     """It has ``examine(folder) -> Iterable[Diagnosis]``."""
@@ -41,11 +40,11 @@ class _Program(Value, kw_only=False):
 
 
 _AGENT: Final = _Program(
-    "agent", "signer_agent.service.examination", "agent.toml", "QUORUMSEAL_HOME", "~/.quorumseal"
+    "agent", "signer_agent.service.doctor_checks", "agent.toml", "QUORUMSEAL_HOME", "~/.quorumseal"
 )
 _COORDINATOR: Final = _Program(
     "coordinator",
-    "coordinator.operator.examination",
+    "coordinator.operator.doctor_checks",
     "coordinator.toml",
     "QUORUMSEAL_FOLDER",
     "quorumseal-coordinator",
@@ -60,13 +59,13 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     examined = {program.name: _examine(program, folder) for program, folder in _find(arguments)}
-    healthy = all(each.mark is not Mark.ALARM for found in examined.values() for each in found)
+    healthy = all(each.mark is not Severity.ALARM for found in examined.values() for each in found)
     if arguments.json:
         print_json({"healthy": healthy, **{name: plain(found) for name, found in examined.items()}})
     else:
         for name, found in examined.items():
             _draw(name, found)
-    return Exit.DONE if healthy else Exit.REFUSED
+    return ExitCode.DONE if healthy else ExitCode.REFUSED
 
 
 def _find(arguments: Namespace) -> list[tuple[_Program, Path]]:
@@ -79,30 +78,30 @@ def _find(arguments: Namespace) -> list[tuple[_Program, Path]]:
         return found
     places = " or in ".join(as_word(str(folder)) for _, folder in usual)
     next_step = "Name an agent's home with --home, or a coordinator's folder with --folder."
-    raise ExplainedError("usage.arguments", f"There is nothing to examine in {places}", next_step)
+    raise UserFacingError("usage.arguments", f"There is nothing to examine in {places}", next_step)
 
 
-def _examine(program: _Program, folder: Path) -> list[Diagnosis]:
-    found: list[Diagnosis] = []
+def _examine(program: _Program, folder: Path) -> list[DiagnosticResult]:
+    found: list[DiagnosticResult] = []
     try:
         found.extend(import_module(program.module).examine(folder))  # keeps what came before a refusal
-    except Refusal as refusal:
+    except QuorumsealError as refusal:
         found.append(refused(refusal))
     except ModuleNotFoundError as error:
         found.append(wrong(f"{error.name} is not installed", f"Install quorumseal[{program.name}]."))
     return found
 
 
-def _draw(name: str, found: Sequence[Diagnosis]) -> None:
+def _draw(name: str, found: Sequence[DiagnosticResult]) -> None:
     screen = Screen(sys.stdout)
-    faults = [each for each in found if each.mark is Mark.ALARM]
-    warnings = [each for each in found if each.mark is Mark.WARNING]
+    faults = [each for each in found if each.mark is Severity.ALARM]
+    warnings = [each for each in found if each.mark is Severity.WARNING]
     if faults:
-        screen.say(Mark.ALARM, f"The {name} has {count_text(len(faults), 'fault')}")
+        screen.say(Severity.ALARM, f"The {name} has {count_text(len(faults), 'fault')}")
     elif warnings:
-        screen.say(Mark.WARNING, f"The {name} works, with {count_text(len(warnings), 'warning')}")
+        screen.say(Severity.WARNING, f"The {name} works, with {count_text(len(warnings), 'warning')}")
     else:
-        screen.say(Mark.FACT, f"Nothing is wrong with the {name}")
+        screen.say(Severity.FACT, f"Nothing is wrong with the {name}")
     # The first fault comes last, so that the last line is what to do next.
     for each in (*(each for each in found if each not in faults + warnings), *warnings, *reversed(faults)):
         screen.say(each.mark, each.says, indent=GAP)

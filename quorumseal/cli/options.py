@@ -7,10 +7,10 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final
 
+from quorumseal.errors import FormatError
 from quorumseal.proofs.strict_json.values import check_name
-from quorumseal.refusal import FormatError
-from quorumseal.terminal.foreign_text import as_word
 from quorumseal.terminal.times import time_text
+from quorumseal.terminal.untrusted_text import as_word
 
 _RFC_3339: Final = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:[0-5]\d)"
 

@@ -7,39 +7,38 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from functools import cache
 from typing import TypeAlias
 
-from quorumseal.artifacts.digests import FoundFile, find_file, hash_files
-from quorumseal.cli.files import read_bytes
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.consumer.knowledge import Knowledge, add_status_beside, gather_knowledge
-from quorumseal.consumer.verification import Demands, Verified, folder_of, judge, judge_image
+from quorumseal.artifacts.digests import UnhashedFile, find_file, hash_files
+from quorumseal.consumer.trust_context import TrustContext, add_status_beside, gather_knowledge
+from quorumseal.consumer.verification import VerificationResult, VerifyOptions, folder_of, judge, judge_image
+from quorumseal.errors import FormatError, UserFacingError
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
-from quorumseal.kernel.files import File
 from quorumseal.proofs.strict_json.document import read_json
-from quorumseal.proofs.strict_json.fields import Fields
-from quorumseal.refusal import FormatError
-from quorumseal.terminal.foreign_text import as_word, visible
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.system.files import read_bytes
 from quorumseal.terminal.screen import Progress
-from quorumseal.value import Value, replace
+from quorumseal.terminal.untrusted_text import as_word, visible
 
-Result: TypeAlias = Verified | ExplainedError
+Result: TypeAlias = VerificationResult | UserFacingError
 
 
-class Listed(Value):
+class ManifestEntry(Frozen):
     """One file or image of a manifest."""
 
     path: str
     trust: str
-    demands: Demands
+    demands: VerifyOptions
     is_image: bool = False
 
 
-_Results: TypeAlias = Iterator[tuple[Listed, Result]]
+_Results: TypeAlias = Iterator[tuple[ManifestEntry, Result]]
 
 
-def read_manifest(path: str, trust: str | None, demands: Demands) -> list[Listed]:
+def read_manifest(path: str, trust: str | None, demands: VerifyOptions) -> list[ManifestEntry]:
     """Paths are relative to the manifest.  What an entry leaves out comes from the command line."""
     try:
-        fields = Fields(
+        fields = FieldReader(
             read_json(read_bytes(path, MAX_DOCUMENT_BYTES), max_bytes=MAX_DOCUMENT_BYTES), "manifest"
         )
         listed = [_read_entry(each, folder_of(path), trust, demands) for each in fields.objects("artifacts")]
@@ -48,16 +47,18 @@ def read_manifest(path: str, trust: str | None, demands: Demands) -> list[Listed
             raise FormatError("it lists nothing")
     except FormatError as error:
         reason = f"{as_word(path)} cannot be used as a manifest ({visible(str(error.facts['detail']))})"
-        raise ExplainedError(
+        raise UserFacingError(
             "usage.manifest", reason, "The consumer's manual shows how to write one."
         ) from None
     return listed
 
 
-def verify_manifest(listed: Sequence[Listed], progress: Progress) -> list[tuple[Listed, Result]]:
+def verify_manifest(
+    listed: Sequence[ManifestEntry], progress: Progress
+) -> list[tuple[ManifestEntry, Result]]:
     """Return a result for each entry, in their order.  Each trust file and status is opened once."""
-    results: dict[Listed, Result] = {}
-    found: dict[Listed, FoundFile] = {}
+    results: dict[ManifestEntry, Result] = {}
+    found: dict[ManifestEntry, UnhashedFile] = {}
     know = cache(gather_knowledge)
     for each in listed:
         try:
@@ -66,18 +67,18 @@ def verify_manifest(listed: Sequence[Listed], progress: Progress) -> list[tuple[
                 results[each] = judge_image(each.path, known, each.demands)
             else:
                 found[each] = find_file(each.path)
-        except ExplainedError as refusal:
+        except UserFacingError as refusal:
             results[each] = refusal
     files = dict(zip(found, hash_files(list(found.values()), progress), strict=True))
     for group in _group(files, lambda each: each.trust):
         try:
             results.update(_verify_under_one_trust(group, files))
-        except ExplainedError as refusal:
+        except UserFacingError as refusal:
             results.update(dict.fromkeys(group, refusal))
     return [(each, results[each]) for each in listed]
 
 
-def _read_entry(fields: Fields, folder: str, trust: str | None, demands: Demands) -> Listed:
+def _read_entry(fields: FieldReader, folder: str, trust: str | None, demands: VerifyOptions) -> ManifestEntry:
     def path_in(name: str) -> str:
         text = fields.text(name)
         if not text or "\0" in text:
@@ -101,7 +102,7 @@ def _read_entry(fields: Fields, folder: str, trust: str | None, demands: Demands
         product=agreed("product", demands.product),
         version=agreed("version", demands.version),
     )
-    return Listed(
+    return ManifestEntry(
         path=fields.text("image") if is_image else path_in("path"),
         trust=trust,
         demands=own,
@@ -109,7 +110,9 @@ def _read_entry(fields: Fields, folder: str, trust: str | None, demands: Demands
     )
 
 
-def _verify_under_one_trust(listed: Sequence[Listed], files: dict[Listed, File]) -> _Results:
+def _verify_under_one_trust(
+    listed: Sequence[ManifestEntry], files: dict[ManifestEntry, ArtifactFile]
+) -> _Results:
     first = listed[0]
     gathered = gather_knowledge(first.trust, first.demands.status, offline=first.demands.offline)
     for neighbours in _group(listed, lambda each: folder_of(each.path)):
@@ -118,17 +121,19 @@ def _verify_under_one_trust(listed: Sequence[Listed], files: dict[Listed, File])
             yield from _verify_together(alike, files, known)
 
 
-def _verify_together(listed: Sequence[Listed], files: dict[Listed, File], known: Knowledge) -> _Results:
+def _verify_together(
+    listed: Sequence[ManifestEntry], files: dict[ManifestEntry, ArtifactFile], known: TrustContext
+) -> _Results:
     """Verify a bundle once for all its files.  If only some may be at fault, halve them to find which."""
     demands, half = listed[0].demands, len(listed) // 2
     result: Result
     try:
         result = judge(tuple(files[each] for each in listed), folder_of(listed[0].path), known, demands)
-    except ExplainedError as refusal:
+    except UserFacingError as refusal:
         result = refusal
     if (
         half
-        and isinstance(result, ExplainedError)
+        and isinstance(result, UserFacingError)
         and (demands.bundle is None or result.code.startswith("artifact."))
     ):
         yield from _verify_together(listed[:half], files, known)
@@ -137,7 +142,9 @@ def _verify_together(listed: Sequence[Listed], files: dict[Listed, File], known:
         yield from ((each, result) for each in listed)
 
 
-def _group(listed: Iterable[Listed], key: Callable[[Listed], Hashable]) -> Iterable[list[Listed]]:
+def _group(
+    listed: Iterable[ManifestEntry], key: Callable[[ManifestEntry], Hashable]
+) -> Iterable[list[ManifestEntry]]:
     groups = defaultdict(list)
     for each in listed:
         groups[key(each)].append(each)

@@ -8,33 +8,39 @@ from datetime import datetime
 from html import escape
 from typing import Final, TypeAlias
 
-from quorumseal.cli.files import replace_file
 from quorumseal.cli.options import at_warnings
-from quorumseal.cli.refusals import Exit, ExplainedError, exit_code_of
-from quorumseal.consumer.manifest import Listed, Result, read_manifest, verify_manifest
-from quorumseal.consumer.verification import Demands, Verified
+from quorumseal.consumer.manifest import ManifestEntry, Result, read_manifest, verify_manifest
+from quorumseal.consumer.verification import VerificationResult, VerifyOptions
 from quorumseal.consumer.verified_screen import revocations_line, verified_json
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.errors import ExitCode, UserFacingError, exit_code_of
+from quorumseal.record.severity import Severity
+from quorumseal.system.files import replace_file
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen, print_json, progress_meter
 from quorumseal.terminal.times import time_text
+from quorumseal.terminal.untrusted_text import as_word
 
 MAX_SHOWN: Final = 20
 # Neither a break-glass nor a missing file may hide a forgery.
-_GRAVEST_FIRST: Final = (Exit.REFUSED, Exit.REVOKED, Exit.PROVISIONAL, Exit.CANNOT_TELL, Exit.USAGE)
+_GRAVEST_FIRST: Final = (
+    ExitCode.REFUSED,
+    ExitCode.REVOKED,
+    ExitCode.PROVISIONAL,
+    ExitCode.CANNOT_TELL,
+    ExitCode.USAGE,
+)
 
-_Results: TypeAlias = Sequence[tuple[Listed, Result]]
+_Results: TypeAlias = Sequence[tuple[ManifestEntry, Result]]
 
 
-def run_manifest(arguments: Namespace, demands: Demands) -> int:
+def run_manifest(arguments: Namespace, demands: VerifyOptions) -> int:
     if arguments.paths or arguments.explain:
         reason = "--manifest takes neither paths nor --explain"
-        raise ExplainedError("usage.arguments", reason, "Put the files into the list, or verify them apart.")
+        raise UserFacingError("usage.arguments", reason, "Put the files into the list, or verify them apart.")
     listed = read_manifest(arguments.manifest, arguments.trust, demands)
     results = verify_manifest(listed, progress_meter("Hashing"))
-    refused = [(each, result) for each, result in results if isinstance(result, ExplainedError)]
-    verified = [(each, result) for each, result in results if isinstance(result, Verified)]
+    refused = [(each, result) for each, result in results if isinstance(result, UserFacingError)]
+    verified = [(each, result) for each, result in results if isinstance(result, VerificationResult)]
     warnings = [
         *dict.fromkeys(text for _, each in results for text in each.warnings),
         *at_warnings(arguments.at),
@@ -51,14 +57,14 @@ def run_manifest(arguments: Namespace, demands: Demands) -> int:
         _draw_refused(refused, len(results), warnings)
     else:
         _draw_verified(verified, warnings, at=demands.at)
-    return Exit.DONE if code is None else exit_code_of(code)
+    return ExitCode.DONE if code is None else exit_code_of(code)
 
 
 def _draw_refused(
-    refused: Sequence[tuple[Listed, ExplainedError]], total: int, warnings: Sequence[str]
+    refused: Sequence[tuple[ManifestEntry, UserFacingError]], total: int, warnings: Sequence[str]
 ) -> None:
     screen = Screen(sys.stderr)
-    screen.say(Mark.ALARM, f"Not verified: {len(refused):,} of {total:,}. Do not use these:")
+    screen.say(Severity.ALARM, f"Not verified: {len(refused):,} of {total:,}. Do not use these:")
     screen.facts(
         (as_word(each.path), f"{refusal.reason}. {refusal.next_step} [{refusal.code}]")
         for each, refusal in refused[:MAX_SHOWN]
@@ -67,13 +73,15 @@ def _draw_refused(
 
 
 def _draw_verified(
-    verified: Sequence[tuple[Listed, Verified]], warnings: Sequence[str], *, at: datetime
+    verified: Sequence[tuple[ManifestEntry, VerificationResult]], warnings: Sequence[str], *, at: datetime
 ) -> None:
     screen = Screen(sys.stdout)
     if provisional := sum(result.provisional_until is not None for _, result in verified):
-        screen.say(Mark.WARNING, f"Verified: {len(verified):,}, but {provisional:,} only as a break-glass")
+        screen.say(
+            Severity.WARNING, f"Verified: {len(verified):,}, but {provisional:,} only as a break-glass"
+        )
     else:
-        screen.say(Mark.PROVED, f"Verified: {len(verified):,} of {len(verified):,}")
+        screen.say(Severity.PROVED, f"Verified: {len(verified):,} of {len(verified):,}")
     screen.facts((as_word(each.path), _release_text(result)) for each, result in verified[:MAX_SHOWN])
     _draw_rest(screen, len(verified), warnings)
     for mark, text in dict.fromkeys(revocations_line(result.known, at=at) for _, result in verified):
@@ -84,25 +92,29 @@ def _draw_rest(screen: Screen, count: int, warnings: Sequence[str]) -> None:
     if count > MAX_SHOWN:
         screen.add(f"and {count - MAX_SHOWN:,} more; --json has them all")
     for warning in warnings:
-        screen.say(Mark.WARNING, warning, indent=GAP)
+        screen.say(Severity.WARNING, warning, indent=GAP)
 
 
-def _release_text(verified: Verified) -> str:
+def _release_text(verified: VerificationResult) -> str:
     text, until = f"{verified.product} {verified.version}", verified.provisional_until
     return f"{text}, only until {time_text(until)}" if until else text
 
 
 def _result_json(result: Result) -> dict[str, object]:
-    return verified_json(result) if isinstance(result, Verified) else {"verified": False, **result.to_json()}
+    return (
+        verified_json(result)
+        if isinstance(result, VerificationResult)
+        else {"verified": False, **result.to_json()}
+    )
 
 
 def _junit_xml(results: _Results) -> str:
     """Names are spelt as on a screen: XML cannot carry control characters, even escaped."""
-    failures = sum(isinstance(result, ExplainedError) for _, result in results)
+    failures = sum(isinstance(result, UserFacingError) for _, result in results)
     lines = [f'<testsuite name="quorumseal verify" tests="{len(results)}" failures="{failures}">']
     for each, result in results:
         case = f'<testcase classname="quorumseal" name="{escape(as_word(each.path))}"'
-        if isinstance(result, Verified):
+        if isinstance(result, VerificationResult):
             lines.append(f"{case}/>")
         else:
             lines.append(

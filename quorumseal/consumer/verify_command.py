@@ -6,10 +6,8 @@ from argparse import ArgumentParser, Namespace
 from datetime import UTC, datetime
 from typing import Final
 
-from quorumseal.cli.files import remove_file
 from quorumseal.cli.options import add_at_option, at_warnings
-from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.consumer.verification import Demands, verify_image, verify_paths
+from quorumseal.consumer.verification import VerifyOptions, verify_image, verify_paths
 from quorumseal.consumer.verified_screen import (
     draw_grounds,
     draw_verified,
@@ -17,7 +15,9 @@ from quorumseal.consumer.verified_screen import (
     revocations_line,
     verified_json,
 )
-from quorumseal.record.marks import Mark
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.record.severity import Severity
+from quorumseal.system.files import remove_file
 from quorumseal.terminal.screen import Screen, print_json, progress_meter
 
 ABOUT: Final = """\
@@ -55,9 +55,9 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(arguments: Namespace) -> int:
     if arguments.junit is not None:
         if arguments.manifest is None:
-            raise ExplainedError("usage.arguments", "--junit reports on a list", "Name one with --manifest.")
+            raise UserFacingError("usage.arguments", "--junit reports on a list", "Name one with --manifest.")
         remove_file(arguments.junit)  # no green report may outlive a run that fails
-    demands = Demands(
+    demands = VerifyOptions(
         bundle=arguments.bundle,
         status=arguments.status,
         product=arguments.product,
@@ -71,9 +71,9 @@ def run(arguments: Namespace) -> int:
         at=arguments.at or datetime.now(UTC),
     )
     if arguments.image is not None and (arguments.paths or arguments.manifest is not None):
-        raise ExplainedError("usage.arguments", "An image is verified alone", "List many in a --manifest.")
+        raise UserFacingError("usage.arguments", "An image is verified alone", "List many in a --manifest.")
     if arguments.signed_copies and (arguments.image is not None or arguments.manifest is not None):
-        raise ExplainedError(
+        raise UserFacingError(
             "usage.arguments", "--signed-copies is for paths", "Name the files or their folder."
         )
     if arguments.manifest is not None:
@@ -82,25 +82,25 @@ def run(arguments: Namespace) -> int:
         return run_manifest(arguments, demands)
     if arguments.trust is None:
         next_step = "Get the organisation's trust.json once, from a source that you trust, and add --trust."
-        raise ExplainedError("usage.arguments", "Nothing says whom you trust", next_step)
+        raise UserFacingError("usage.arguments", "Nothing says whom you trust", next_step)
 
     try:
         if arguments.image is not None:
             verified = verify_image(arguments.image, arguments.trust, demands)
         else:
             verified = verify_paths(arguments.paths, arguments.trust, demands, progress_meter("Hashing"))
-    except ExplainedError as refusal:
+    except UserFacingError as refusal:
         refusal.warnings += at_warnings(arguments.at)
         raise
     warnings = (*verified.warnings, *at_warnings(arguments.at))
     if arguments.json:
         print_json({**verified_json(verified), "files": files_json(verified), "warnings": warnings})
-        return Exit.DONE
+        return ExitCode.DONE
     screen = Screen(sys.stdout)
     draw_verified(screen, verified, arguments.paths or [arguments.image])
     if arguments.explain:
         draw_grounds(screen, verified)
     for warning in warnings:
-        screen.say(Mark.WARNING, warning)
+        screen.say(Severity.WARNING, warning)
     screen.say(*revocations_line(verified.known, at=demands.at))
-    return Exit.DONE
+    return ExitCode.DONE

@@ -16,10 +16,10 @@ from collections.abc import Callable, Set
 from datetime import datetime, timedelta
 from typing import Final, TypeAlias
 
-from quorumseal.rules import labels
-from quorumseal.rules.history import History, Logged
+from quorumseal.rules import index_keys
+from quorumseal.rules.cosignatures import VerifiedCosignature, open_sighting
+from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.policies import all_policies, find_first_position
-from quorumseal.rules.witnessing import Sighting, open_sighting
 
 StoredBefore: TypeAlias = Callable[[datetime], int]
 """Returns how many entries the signer's own replica had stored before an instant."""
@@ -30,10 +30,10 @@ _COSIGNATURE_PRECISION: Final = timedelta(seconds=1)
 class CommitTimes:
     """Answers which commits provably existed before an instant. It verifies each cosignature at most once."""
 
-    def __init__(self, history: History, stored_before: StoredBefore) -> None:
+    def __init__(self, history: LogHistory, stored_before: StoredBefore) -> None:
         self._history, self._stored_before = history, stored_before
         self._logs = {logged.policy.digest: logged.policy.log for logged in all_policies(history)}
-        self._opened: dict[int, tuple[Sighting, int]] = {}
+        self._opened: dict[int, tuple[VerifiedCosignature, int]] = {}
 
     def commits_before(self, instant: datetime, distrusted: Set[str]) -> set[str]:
         """Return the digests of the commits that existed before an instant.
@@ -42,7 +42,10 @@ class CommitTimes:
         first commit that has any. Cosignatures by the keys in ``distrusted`` are ignored.
         """
         stored = self._stored_before(instant)
-        commits, notes = [*self._history.find(labels.COMMITS)], [*self._history.find(labels.COSIGNATURES)]
+        commits, notes = (
+            [*self._history.find(index_keys.COMMITS)],
+            [*self._history.find(index_keys.COSIGNATURES)],
+        )
         seen_by: dict[str, int] = {}  # For each witness, how many entries it had seen before the instant.
         while commits and commits[-1].position >= stored:
             commit = commits[-1]
@@ -56,7 +59,7 @@ class CommitTimes:
             commits.pop()
         return {commit.entry.digest for commit in commits}
 
-    def _open(self, note: Logged) -> tuple[Sighting, int]:
+    def _open(self, note: StoredEntry) -> tuple[VerifiedCosignature, int]:
         """Return a verified cosignature, and how many entries of all logs it covers."""
         if note.position not in self._opened:
             log = self._logs[note.entry.policy]

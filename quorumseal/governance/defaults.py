@@ -5,25 +5,25 @@ from collections.abc import Mapping, Sequence, Set
 from datetime import timedelta
 from typing import Final
 
-from quorumseal.governance.plan import EVERYONE, Plan
-from quorumseal.governance.seats import indispensable
+from quorumseal.frozen import replace
+from quorumseal.governance.eligible_approvers import indispensable
+from quorumseal.governance.policy_config import EVERYONE, PolicyConfig
 from quorumseal.kernel.policy import MAX_WITNESSES, Action, Rule
-from quorumseal.kernel.quorum import MAX_THRESHOLD, Need, count_seats, fill_seats
+from quorumseal.kernel.quorum import MAX_THRESHOLD, RoleRequirement, count_seats, fill_seats
 from quorumseal.kernel.signers import Signer
-from quorumseal.rules.terms import Terms
-from quorumseal.value import replace
+from quorumseal.rules.policy_settings import PolicySettings
 
 TEMPORARY_TIME: Final = timedelta(days=3)
 MIN_PEOPLE_IN_LARGE_TEAM: Final = 5
-_ANY_TWO: Final = (Need(role=EVERYONE, threshold=2, checks=frozenset()),)
+_ANY_TWO: Final = (RoleRequirement(role=EVERYONE, threshold=2, checks=frozenset()),)
 
 
 def suggest_plan(
     organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], *, drill: bool
-) -> Plan:
+) -> PolicyConfig:
     people = {name: frozenset(roles) - {EVERYONE} for name, roles in sorted(roles_of.items())}
     rules = _suggest_rules(frozenset(products), people)
-    return Plan(
+    return PolicyConfig(
         organisation=organisation,
         people=people,
         machines={},
@@ -31,7 +31,7 @@ def suggest_plan(
         root_threshold=suggest_root_threshold(people, rules),
         witnesses=frozenset(list(people)[:MAX_WITNESSES]) if len(people) > MAX_WITNESSES else None,
         rules=rules,
-        terms=Terms(drill=drill),
+        terms=PolicySettings(drill=drill),
     )
 
 
@@ -83,9 +83,11 @@ def _suggest_rules(products: frozenset[str], people: Mapping[str, frozenset[str]
     )
 
 
-def _suggest_quorum(people: Mapping[str, frozenset[str]]) -> tuple[Need, ...]:
+def _suggest_quorum(people: Mapping[str, frozenset[str]]) -> tuple[RoleRequirement, ...]:
     """One of each role, as far as there are distinct people for them; and two people at least."""
-    each_role = [Need(role=role, threshold=1, checks=frozenset()) for role in members_by_role(people)]
+    each_role = [
+        RoleRequirement(role=role, threshold=1, checks=frozenset()) for role in members_by_role(people)
+    ]
     seated = set(fill_seats(each_role, people).values())
     quorum = tuple(need for need in each_role if need.role in seated)
     return quorum if len(quorum) > 1 else _ANY_TWO

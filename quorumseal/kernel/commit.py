@@ -4,16 +4,16 @@
 from collections.abc import Sequence
 from functools import reduce
 
+from quorumseal.errors import require
+from quorumseal.frozen import Frozen
 from quorumseal.kernel.ceremony import Ceremony, add_decision, check_continues, open_ceremony
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
 from quorumseal.kernel.entries import Entry, EntryType, Outcome, Revocation
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.tally import check_approved, count
-from quorumseal.refusal import require
-from quorumseal.value import Value
 
 
-class Commit(Value):
+class Commit(Frozen):
     """A ceremony that its own policy approves, and the entry that ends it."""
 
     ceremony: Ceremony

@@ -5,8 +5,9 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from datetime import timedelta
 from typing import ClassVar, Final, TypeVar
 
+from quorumseal.errors import QuorumsealError, require
 from quorumseal.proofs.strict_json.document import JsonValue, canonical_json, read_json
-from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import (
     Address,
     AnyObject,
@@ -16,7 +17,6 @@ from quorumseal.proofs.strict_json.objects import (
     NotInJson,
 )
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.refusal import Refusal, require
 
 MAX_DOCUMENT_BYTES: Final = 8 << 20
 MAX_CLOCK_SKEW: Final = timedelta(minutes=5)
@@ -66,7 +66,7 @@ def read_file(data: bytes, kind: type[_Document], *, any_spelling: bool = False)
     require(_find_type(value, "_type") == kind.TYPE, "format.unknown")
     if not any_spelling:
         check_spelling(value, data)
-    fields = Fields(value)
+    fields = FieldReader(value)
     fields.text("_type")
     document = kind.read(fields)
     fields.require_all_read()
@@ -87,9 +87,9 @@ def read_payload_about(payload: bytes, subjects: Mapping[type[_Predicate], Seque
     value = read_json(payload, max_bytes=MAX_DOCUMENT_BYTES)
     kind = next((each for each in subjects if _find_type(value, "predicateType") == each.TYPE), None)
     if kind is None or _find_type(value, "_type") != IN_TOTO:
-        raise Refusal("format.unknown")
+        raise QuorumsealError("format.unknown")
     check_spelling(value, payload)
-    fields = Fields(value)
+    fields = FieldReader(value)
     fields.text("_type")
     fields.text("predicateType")
     require(fields.value("subject") == [each.to_json() for each in subjects[kind]], "statement.subjects")

@@ -4,28 +4,28 @@
 from collections.abc import Mapping, Sequence, Set
 from typing import Annotated, Final, TypeAlias
 
-from quorumseal.proofs.strict_json.objects import Between, JsonObject, Name
+from quorumseal.proofs.strict_json.objects import Bounds, JsonObject, Name
 
 MAX_THRESHOLD: Final = 64
 MAX_ROLES_PER_QUORUM: Final = 10
 
 
-class Need(JsonObject):
+class RoleRequirement(JsonObject):
     """So many members of a role, each of whom states these checks."""
 
     role: Name
-    threshold: Annotated[int, Between(1, MAX_THRESHOLD)]
+    threshold: Annotated[int, Bounds(1, MAX_THRESHOLD)]
     checks: frozenset[Name]
 
 
-Quorum: TypeAlias = Annotated[tuple[Need, ...], Between(1, MAX_ROLES_PER_QUORUM)]
+Quorum: TypeAlias = Annotated[tuple[RoleRequirement, ...], Bounds(1, MAX_ROLES_PER_QUORUM)]
 
 
-def count_seats(quorum: Sequence[Need]) -> int:
+def count_seats(quorum: Sequence[RoleRequirement]) -> int:
     return sum(need.threshold for need in quorum)
 
 
-def fill_seats(quorum: Sequence[Need], roles_of: Mapping[str, Set[str]]) -> dict[str, str]:
+def fill_seats(quorum: Sequence[RoleRequirement], roles_of: Mapping[str, Set[str]]) -> dict[str, str]:
     """Return the role in which each signer sits, with as many seats filled as can be."""
     seated: dict[str, str] = {}
     names = sorted(roles_of)

@@ -4,10 +4,10 @@
 from datetime import datetime, timedelta
 from typing import Annotated, Final
 
+from quorumseal.errors import require
 from quorumseal.kernel.documents import NOTHING, Predicate, Subject, are_distinct
 from quorumseal.kernel.policy import Action
-from quorumseal.proofs.strict_json.objects import Between, Digest, Name, ProductVersion
-from quorumseal.refusal import require
+from quorumseal.proofs.strict_json.objects import Bounds, Digest, Name, ProductVersion
 
 MAX_OPEN_TIME: Final = timedelta(days=90)
 MAX_ARTIFACTS: Final = 1000
@@ -29,7 +29,7 @@ class Request(Statement):
     action: Action
     product: Name
     version: ProductVersion
-    artifacts: Annotated[tuple[Subject, ...], Between(0, MAX_ARTIFACTS)]
+    artifacts: Annotated[tuple[Subject, ...], Bounds(0, MAX_ARTIFACTS)]
     """To release; or to revoke, also where another version has them."""
     expires: datetime
     waivers: frozenset[Name]

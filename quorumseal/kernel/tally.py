@@ -5,13 +5,13 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Set
 from typing import Final, TypeAlias
 
+from quorumseal.errors import require
+from quorumseal.frozen import Frozen
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.policy import Action, Policy, Rule
-from quorumseal.kernel.quorum import Need, count_seats, fill_seats
+from quorumseal.kernel.quorum import RoleRequirement, count_seats, fill_seats
 from quorumseal.kernel.signers import Signer
 from quorumseal.kernel.statements import Approval, Rejection
-from quorumseal.refusal import require
-from quorumseal.value import Value
 
 MIN_PERSONS_BESIDE_PASSKEYS: Final = 2
 MAX_SEATS_FOR_ONE_BESIDE_PASSKEYS: Final = 2
@@ -23,7 +23,7 @@ _Roles: TypeAlias = Mapping[str, Set[str]]
 """By a signer's name."""
 
 
-class Seats(Value):
+class RoleTally(Frozen):
     """One role of a quorum."""
 
     role: str
@@ -34,13 +34,13 @@ class Seats(Value):
     """Who has not decided and may approve here, if a person's approval here would fill one more seat."""
 
 
-class Tally(Value):
+class Tally(Frozen):
     """How a ceremony stands under a policy."""
 
     request_is_valid: bool
     cancelled_by: tuple[str, ...] = ()
     vetoed_by: tuple[str, ...] = ()
-    seats: tuple[Seats, ...] = ()
+    seats: tuple[RoleTally, ...] = ()
     by_passkey: frozenset[str] = frozenset()
     """Who has their seat by a passkey."""
 
@@ -79,11 +79,11 @@ def count(ceremony: Ceremony, policy: Policy, void: Set[str] = frozenset()) -> T
     seated = fill_seats(rule.quorum, _add_passkeys(own, by_passkey, persons, rule))
     decided = left_out | {each.decision.signer for each in ceremony.decisions}
 
-    def seats_of(need: Need) -> Seats:
+    def seats_of(need: RoleRequirement) -> RoleTally:
         one_more = _add_passkeys({**own, _NEWCOMER: {need.role}}, by_passkey, persons, rule)
         has_room = len(fill_seats(rule.quorum, one_more)) > len(seated)
         members = {each.name for each in policy.signers if need.role in each.roles and _can_sign(each, rule)}
-        return Seats(
+        return RoleTally(
             role=need.role,
             threshold=need.threshold,
             signers=_sorted(name for name, role in seated.items() if role == need.role),

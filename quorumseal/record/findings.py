@@ -4,11 +4,11 @@
 from collections.abc import Iterable, Sequence
 from typing import Annotated, Final
 
+from quorumseal.errors import require
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Document, read_file, write_file
-from quorumseal.proofs.strict_json.objects import Between, JsonObject, Name
-from quorumseal.record.marks import Mark
-from quorumseal.refusal import require
-from quorumseal.value import replace
+from quorumseal.proofs.strict_json.objects import Bounds, JsonObject, Name
+from quorumseal.record.severity import Severity
 
 MAX_FINDINGS: Final = 40
 MAX_QUOTES: Final = 3
@@ -22,22 +22,22 @@ class Finding(JsonObject):
     """One thing that one machine found out.  To everybody else, its words are foreign text."""
 
     code: Name
-    mark: Mark
+    mark: Severity
     says: str
     quotes: tuple[str, ...] = ()
 
     @property
     def is_warning(self) -> bool:
         """Whether an approval is given despite it."""
-        return self.mark in (Mark.ALARM, Mark.WARNING)
+        return self.mark in (Severity.ALARM, Severity.WARNING)
 
     @property
     def is_calm(self) -> bool:
         """Whether a screen may fold it away."""
-        return not self.is_warning and self.mark is not Mark.UNKNOWN
+        return not self.is_warning and self.mark is not Severity.UNKNOWN
 
     def check(self) -> None:
-        require(self.mark is not Mark.WAITING and self == _shorten(self), "format.malformed")
+        require(self.mark is not Severity.WAITING and self == _shorten(self), "format.malformed")
 
 
 class Findings(Document):
@@ -45,7 +45,7 @@ class Findings(Document):
 
     TYPE = "https://quorumseal.dev/findings/v1"
 
-    findings: Annotated[tuple[Finding, ...], Between(0, MAX_FINDINGS)]
+    findings: Annotated[tuple[Finding, ...], Bounds(0, MAX_FINDINGS)]
 
 
 def arrange_findings(findings: Iterable[Finding]) -> tuple[Finding, ...]:
@@ -54,13 +54,13 @@ def arrange_findings(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     if len(arranged) <= MAX_FINDINGS:
         return tuple(arranged)
     kept, left = arranged[: MAX_FINDINGS - 1], arranged[MAX_FINDINGS - 1 :]
-    mark = Mark.FACT if left[0].is_calm else left[0].mark
+    mark = Severity.FACT if left[0].is_calm else left[0].mark
     return (*kept, Finding(code="more-findings", mark=mark, says=f"{len(left):,} more findings have no room"))
 
 
 def as_others_read_it(finding: Finding) -> Finding:
     """What one machine has proved is, to everybody else, its owner's word."""
-    return replace(finding, mark=Mark.CLAIM) if finding.mark is Mark.PROVED else finding
+    return replace(finding, mark=Severity.CLAIM) if finding.mark is Severity.PROVED else finding
 
 
 def write_findings(findings: Sequence[Finding]) -> bytes:

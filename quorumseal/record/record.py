@@ -6,25 +6,25 @@ from datetime import datetime
 from enum import StrEnum
 from typing import Final
 
+from quorumseal.frozen import Frozen
 from quorumseal.kernel.policy import Action
-from quorumseal.record.attached import Attached, shown_digests
-from quorumseal.record.marks import Mark
+from quorumseal.record.attachments import AttachmentSet, shown_digests
 from quorumseal.record.requests import NamedDigest as NamedDigest
 from quorumseal.record.requests import RequestRecord as RequestRecord
 from quorumseal.record.requests import SharedFinding, record_requests
-from quorumseal.record.timeline import Event, events_of
+from quorumseal.record.severity import Severity
+from quorumseal.record.timeline import TimelineEvent, events_of
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.cases import Case, Ending
-from quorumseal.rules.history import History
+from quorumseal.rules.ceremony_state import CeremonyState, EndReason
+from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import Report, Unreadable
+from quorumseal.rules.pending_approvers import who_could_veto
 from quorumseal.rules.renewal import is_from_job, is_resumable, who_can_renew
-from quorumseal.rules.standing import Condition, Standing, standing_of
 from quorumseal.rules.state import LogState
-from quorumseal.rules.turns import who_could_veto
-from quorumseal.value import Value
+from quorumseal.rules.validity import Validity, ValidityResult, standing_of
 
 
-class State(StrEnum):
+class ReleaseState(StrEnum):
     """How a release stands."""
 
     WAITING = "waiting"
@@ -40,11 +40,11 @@ class State(StrEnum):
     LAPSED = "lapsed"
 
 
-class Verdict(Value):
+class Verdict(Frozen):
     """The first line of every screen."""
 
-    state: State
-    condition: Condition | None
+    state: ReleaseState
+    condition: Validity | None
     """More exactly, once a release has had its quorum."""
     break_glass: bool
     until: datetime | None
@@ -52,7 +52,7 @@ class Verdict(Value):
     warnings: int
 
 
-class Task(StrEnum):
+class PendingAction(StrEnum):
     """What a release may need of somebody, the most pressing last."""
 
     REPORT = "report"
@@ -66,15 +66,15 @@ class Task(StrEnum):
     RENEW = "renew"
 
 
-class NextStep(Value):
+class NextStep(Frozen):
     """Who should do what; only people who can."""
 
     who: tuple[str, ...]
-    do: Task
+    do: PendingAction
     request: str | None = None
 
 
-class Record(Value):
+class ReleaseRecord(Frozen):
     """Never signed, never stored; ``plain`` of it is what ``--json`` prints."""
 
     product: str
@@ -86,7 +86,7 @@ class Record(Value):
     requests: tuple[RequestRecord, ...]
     """The oldest first."""
     findings: tuple[SharedFinding, ...]
-    timeline: tuple[Event, ...]
+    timeline: tuple[TimelineEvent, ...]
     files: tuple[NamedDigest, ...]
     evidence: tuple[NamedDigest, ...]
     witnesses: tuple[str, ...]
@@ -95,47 +95,49 @@ class Record(Value):
     @property
     def is_stopped(self) -> bool:
         """Whether consumers must be told not to take it."""
-        return self.verdict.state in (State.HELD, State.REVOKED)
+        return self.verdict.state in (ReleaseState.HELD, ReleaseState.REVOKED)
 
     def request(self, digest: str) -> RequestRecord:
         return {each.digest: each for each in self.requests}[digest]
 
     def awaits(self, name: str) -> bool:
         """Whether an open request waits for this signer's decision, or could still be vetoed by them."""
-        return any(name in each.who and each.do in (Task.DECIDE, Task.VETO) for each in self.next)
+        return any(
+            name in each.who and each.do in (PendingAction.DECIDE, PendingAction.VETO) for each in self.next
+        )
 
 
 _STATES: Final = {
-    Condition.GOOD: State.PUBLISHED,
-    Condition.PROVISIONAL: State.PUBLISHED,
-    Condition.AWAITS_WITNESS: State.APPROVED,
-    Condition.HELD: State.HELD,
-    Condition.REVOKED: State.REVOKED,
-    Condition.REVOKED_KEY: State.REVOKED,
-    Condition.UNLISTED: State.REVOKED,
-    Condition.LAPSED: State.LAPSED,
-    Condition.UNWITNESSED: State.EXPIRED,
+    Validity.GOOD: ReleaseState.PUBLISHED,
+    Validity.PROVISIONAL: ReleaseState.PUBLISHED,
+    Validity.AWAITS_WITNESS: ReleaseState.APPROVED,
+    Validity.HELD: ReleaseState.HELD,
+    Validity.REVOKED: ReleaseState.REVOKED,
+    Validity.REVOKED_KEY: ReleaseState.REVOKED,
+    Validity.UNLISTED: ReleaseState.REVOKED,
+    Validity.LAPSED: ReleaseState.LAPSED,
+    Validity.UNWITNESSED: ReleaseState.EXPIRED,
 }
 """Of several commits of one version, the first of these speaks for it."""
-_ABORTED: Final = {Ending.REJECTED: State.REJECTED, Ending.EXPIRED: State.EXPIRED}
-_MENDED_BY_ASKING: Final = (Condition.REVOKED_KEY, Condition.UNLISTED, Condition.UNWITNESSED)
+_ABORTED: Final = {EndReason.REJECTED: ReleaseState.REJECTED, EndReason.EXPIRED: ReleaseState.EXPIRED}
+_MENDED_BY_ASKING: Final = (Validity.REVOKED_KEY, Validity.UNLISTED, Validity.UNWITNESSED)
 
 
-def digests_to_read(cases: Sequence[Case]) -> frozenset[str]:
+def digests_to_read(cases: Sequence[CeremonyState]) -> frozenset[str]:
     """Return the attachments that a record shows: reasons, findings and reports, but no evidence."""
     return frozenset(digest for case in cases for digest in shown_digests(case) if digest)
 
 
 def make_record(
-    cases: Sequence[Case],
+    cases: Sequence[CeremonyState],
     state: LogState,
-    history: History,
+    history: LogHistory,
     attachments: Mapping[str, Attachment],
     *,
     at: datetime,
-) -> Record:
+) -> ReleaseRecord:
     """Make the record of one version from all its cases, with the attachments of ``digests_to_read``."""
-    attached, by_digest = Attached(attachments), {each.request.digest: each for each in cases}
+    attached, by_digest = AttachmentSet(attachments), {each.request.digest: each for each in cases}
     released = (each for each in cases if each.is_committed and each.request.action.releases)
     standings = {each.request.digest: standing_of(each, state, history, at=at) for each in released}
     void = {digest: each.void_keys for digest, each in standings.items()}
@@ -145,7 +147,7 @@ def make_record(
     verdict = _judge(main, case, standing, at)
     events = (event for each in requests for event in events_of(by_digest[each.digest], each.kind, attached))
     evidence = () if isinstance(case.notes, Unreadable) else case.notes.evidence
-    return Record(
+    return ReleaseRecord(
         product=case.request.product,
         version=case.request.version,
         as_of=at,
@@ -165,82 +167,100 @@ def make_record(
     )
 
 
-def _choose_main(requests: Sequence[RequestRecord], standings: Mapping[str, Standing]) -> RequestRecord:
+def _choose_main(requests: Sequence[RequestRecord], standings: Mapping[str, ValidityResult]) -> RequestRecord:
     """What consumers may have comes before what is asked for, so no new request hides a revocation."""
 
     def rank(request: RequestRecord) -> tuple[bool, int, bool, bool]:
         standing = standings.get(request.digest)
-        if standing is None or standing.condition is Condition.UNWITNESSED:
-            has_stopped = request.ending is Ending.COMMITTED and request.action is Action.REVOKE
+        if standing is None or standing.condition is Validity.UNWITNESSED:
+            has_stopped = request.ending is EndReason.COMMITTED and request.action is Action.REVOKE
             return True, not has_stopped, not request.is_open, not request.action.releases
         return False, list(_STATES).index(standing.condition), False, False
 
     return min(reversed(requests), key=rank)
 
 
-def _judge(main: RequestRecord, case: Case, standing: Standing | None, at: datetime) -> Verdict:
-    state = State.WAITING
+def _judge(
+    main: RequestRecord, case: CeremonyState, standing: ValidityResult | None, at: datetime
+) -> Verdict:
+    state = ReleaseState.WAITING
     ends: datetime | None = main.commits_at or main.deadline
     if standing is not None:
         state, ends = _STATES[standing.condition], standing.until
-    elif main.ending is Ending.COMMITTED:  # it stops a release whose entries were lost with a log
+    elif main.ending is EndReason.COMMITTED:  # it stops a release whose entries were lost with a log
         ends = case.ceremony.until
-        state = State.REVOKED if ends is None else State.HELD if at < ends else State.EXPIRED
+        state = (
+            ReleaseState.REVOKED if ends is None else ReleaseState.HELD if at < ends else ReleaseState.EXPIRED
+        )
     elif main.ending is not None:
-        state, ends = _ABORTED.get(main.ending, State.CANCELLED), None
+        state, ends = _ABORTED.get(main.ending, ReleaseState.CANCELLED), None
     marks = [each.finding.mark for each in main.findings]
     return Verdict(
         state=state,
         condition=standing.condition if standing else None,
         break_glass=main.action is Action.BREAK_GLASS,
         until=ends,
-        alarms=marks.count(Mark.ALARM),
-        warnings=marks.count(Mark.WARNING),
+        alarms=marks.count(Severity.ALARM),
+        warnings=marks.count(Severity.WARNING),
     )
 
 
 def _steps_after(
-    main: Case, verdict: Verdict, requests: Sequence[RequestRecord], cases: Sequence[Case], state: LogState
+    main: CeremonyState,
+    verdict: Verdict,
+    requests: Sequence[RequestRecord],
+    cases: Sequence[CeremonyState],
+    state: LogState,
 ) -> Iterator[NextStep]:
     for case in cases:
         if case.is_committed and case.request.action is Action.BREAK_GLASS and not case.declarations(Report):
             involved = {*case.request.requesters, *(each.decision.signer for each in case.ceremony.decisions)}
-            yield NextStep(who=_able(involved, state), do=Task.REPORT, request=case.request.digest)
+            yield NextStep(who=_able(involved, state), do=PendingAction.REPORT, request=case.request.digest)
     rule = state.policy.find_rule(Action.RELEASE, main.request.product)
     if rule and not any(each.is_open and each.action is Action.RELEASE for each in requests):
         askers = _able((each.name for each in state.policy.signers if each.roles & rule.requesters), state)
         if verdict.condition in _MENDED_BY_ASKING:
-            yield NextStep(who=askers, do=Task.ASK_AGAIN)
-        elif verdict.break_glass and verdict.state in (State.APPROVED, State.PUBLISHED, State.LAPSED):
-            yield NextStep(who=askers, do=Task.RATIFY)
+            yield NextStep(who=askers, do=PendingAction.ASK_AGAIN)
+        elif verdict.break_glass and verdict.state in (
+            ReleaseState.APPROVED,
+            ReleaseState.PUBLISHED,
+            ReleaseState.LAPSED,
+        ):
+            yield NextStep(who=askers, do=PendingAction.RATIFY)
     for waiting in state.witnessing.commits:
-        if waiting.request == main.request.digest and verdict.state is State.APPROVED:
+        if waiting.request == main.request.digest and verdict.state is ReleaseState.APPROVED:
             absent = (each for each in waiting.witnesses if state.awaits_witness(each))
-            yield NextStep(who=tuple(sorted(each.rpartition("/")[2] for each in absent)), do=Task.WITNESS)
+            yield NextStep(
+                who=tuple(sorted(each.rpartition("/")[2] for each in absent)), do=PendingAction.WITNESS
+            )
 
 
 def _steps_of_open(
-    requests: Iterable[RequestRecord], cases: Mapping[str, Case], state: LogState
+    requests: Iterable[RequestRecord], cases: Mapping[str, CeremonyState], state: LogState
 ) -> Iterator[NextStep]:
     for request in requests:
         if request.commits_at is not None or request.is_in_veto_window:
             holders = who_could_veto(cases[request.digest].ceremony, state.blocked)
-            yield NextStep(who=holders, do=Task.VETO, request=request.digest)
+            yield NextStep(who=holders, do=PendingAction.VETO, request=request.digest)
         elif request.awaits:
-            yield NextStep(who=request.awaits, do=Task.DECIDE, request=request.digest)
+            yield NextStep(who=request.awaits, do=PendingAction.DECIDE, request=request.digest)
 
 
 def _steps_after_policy_change(
-    requests: Sequence[RequestRecord], cases: Sequence[Case], state: LogState, history: History, at: datetime
+    requests: Sequence[RequestRecord],
+    cases: Sequence[CeremonyState],
+    state: LogState,
+    history: LogHistory,
+    at: datetime,
 ) -> Iterator[NextStep]:
     for request, case in zip(requests, cases, strict=True):
         if is_resumable(case, cases, state, at=at):
             if is_from_job(case):
-                yield NextStep(who=(request.requester,), do=Task.RERUN_JOB, request=request.digest)
+                yield NextStep(who=(request.requester,), do=PendingAction.RERUN_JOB, request=request.digest)
             else:
-                yield NextStep(who=(case.request.signer,), do=Task.RESUME, request=request.digest)
+                yield NextStep(who=(case.request.signer,), do=PendingAction.RESUME, request=request.digest)
         elif names := who_can_renew(case, cases, request.awaits, state, history) if request.awaits else ():
-            yield NextStep(who=names, do=Task.RENEW, request=request.digest)
+            yield NextStep(who=names, do=PendingAction.RENEW, request=request.digest)
 
 
 def _able(names: Iterable[str], state: LogState) -> tuple[str, ...]:

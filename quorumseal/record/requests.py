@@ -6,21 +6,21 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence, Set
 from datetime import datetime, timedelta
 from functools import cache
 
+from quorumseal.frozen import Frozen, field
 from quorumseal.kernel.ceremony import SignedDecision
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Approval, Decision, Rejection
 from quorumseal.kernel.tally import Tally, count
-from quorumseal.record.attached import Attached
+from quorumseal.record.attachments import AttachmentSet
 from quorumseal.record.findings import Finding, arrange_findings
-from quorumseal.rules.cases import Case, Ending
-from quorumseal.rules.endings import commits_at, find_ending, last_chance
-from quorumseal.rules.history import History
+from quorumseal.rules.ceremony_state import CeremonyState, EndReason
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.pending_approvers import tally_of, whose_turn
 from quorumseal.rules.state import LogState
-from quorumseal.rules.turns import tally_of, whose_turn
-from quorumseal.value import Value, field
+from quorumseal.rules.termination import commits_at, find_ending, last_chance
 
 
-class NamedDigest(Value):
+class NamedDigest(Frozen):
     """An artifact, or evidence."""
 
     name: str
@@ -29,14 +29,14 @@ class NamedDigest(Value):
     """Where an image is; its platforms have the same."""
 
 
-class SharedFinding(Value):
+class SharedFinding(Frozen):
     """A finding with all who signed it.  Findings add up: none cancels another."""
 
     finding: Finding
     signed_by: tuple[str, ...]
 
 
-class SeatedApproval(Value):
+class CountedApproval(Frozen):
     """An approval that has a seat."""
 
     who: str
@@ -49,17 +49,17 @@ class SeatedApproval(Value):
     """Whether it repeats an approval from before a policy change, without a new review."""
 
 
-class RoleRecord(Value):
+class RoleRecord(Frozen):
     """One role of a quorum."""
 
     role: str
     needs: int
-    signed: tuple[SeatedApproval, ...]
+    signed: tuple[CountedApproval, ...]
     awaits: tuple[str, ...]
     """Whose turn it is; nobody whose keys are blocked."""
 
 
-class RequestRecord(Value):
+class RequestRecord(Frozen):
     """One ceremony of the release."""
 
     digest: str
@@ -80,7 +80,7 @@ class RequestRecord(Value):
     deadline: datetime
     commits_at: datetime | None
     """The end of its veto window, once that runs."""
-    ending: Ending | None
+    ending: EndReason | None
     is_interrupted: bool
     """Whether a policy change ended it."""
     ended_by: tuple[str, ...]
@@ -117,11 +117,11 @@ class RequestRecord(Value):
 
 
 def record_requests(
-    cases: Sequence[Case],
+    cases: Sequence[CeremonyState],
     void: Mapping[str, Set[str]],
     state: LogState,
-    history: History,
-    attached: Attached,
+    history: LogHistory,
+    attached: AttachmentSet,
     *,
     at: datetime,
 ) -> Iterator[RequestRecord]:
@@ -135,7 +135,7 @@ def record_requests(
         request, ceremony = case.request, case.ceremony
         # A coordinator that is gone has not written the ending.  Only a commit must be written to count.
         due = None if case.ending else find_ending(case, state, history, at=at)
-        ending = case.ending or (None if due is Ending.COMMITTED else due)
+        ending = case.ending or (None if due is EndReason.COMMITTED else due)
         if ending is None:
             tally, turns = tally_of(ceremony, state.blocked), whose_turn(case, state)
         else:
@@ -169,12 +169,12 @@ def record_requests(
             broken_glass = request.action is Action.BREAK_GLASS
 
 
-def _subject_of(case: Case) -> object:
+def _subject_of(case: CeremonyState) -> object:
     request = case.request
     return request.action.releases, frozenset(each.digest for each in request.artifacts)
 
 
-def merge_findings(decisions: Iterable[Decision], attached: Attached) -> tuple[SharedFinding, ...]:
+def merge_findings(decisions: Iterable[Decision], attached: AttachmentSet) -> tuple[SharedFinding, ...]:
     """Return each finding once, the worst first."""
     found_by: dict[str, list[Finding]] = defaultdict(list)
     for decision in decisions:
@@ -188,27 +188,27 @@ def merge_findings(decisions: Iterable[Decision], attached: Attached) -> tuple[S
     return tuple(SharedFinding(finding=each, signed_by=tuple(signers[each])) for each in worst_first)
 
 
-def _find_enders(case: Case, tally: Tally, ending: Ending | None) -> tuple[str, ...]:
+def _find_enders(case: CeremonyState, tally: Tally, ending: EndReason | None) -> tuple[str, ...]:
     """Why a ceremony was aborted is the coordinator's word, so a name stands here only for a signature."""
-    if ending is Ending.REJECTED:
+    if ending is EndReason.REJECTED:
         noes = (each.decision for each in case.ceremony.decisions if isinstance(each.decision, Rejection))
         return tally.vetoed_by or tuple(sorted({each.signer for each in noes}))
-    return tally.cancelled_by if ending is Ending.CANCELLED else ()
+    return tally.cancelled_by if ending is EndReason.CANCELLED else ()
 
 
 def _record_seats(
-    case: Case, tally: Tally, turns: Mapping[str, tuple[str, ...]], attached: Attached
+    case: CeremonyState, tally: Tally, turns: Mapping[str, tuple[str, ...]], attached: AttachmentSet
 ) -> tuple[RoleRecord, ...]:
     approvals: dict[str, list[tuple[datetime, SignedDecision]]] = defaultdict(list)
     for logged, signed in zip(case.chain[1:], case.ceremony.decisions, strict=False):
         if isinstance(signed.decision, Approval):
             approvals[signed.decision.signer].append((logged.entry.at, signed))
 
-    def seated(name: str) -> SeatedApproval:
+    def seated(name: str) -> CountedApproval:
         """A second, calmer approval takes no warning back."""
         decisions = [signed.decision for _, signed in approvals[name]]
         reasons = [attached.reason(decision) for decision in decisions]
-        return SeatedApproval(
+        return CountedApproval(
             who=name,
             by_passkey=name in tally.by_passkey,
             is_renewed=all(map(attached.renews, decisions)),

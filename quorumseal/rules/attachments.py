@@ -4,11 +4,11 @@
 from collections.abc import Sequence
 from typing import Final
 
+from quorumseal.errors import require
 from quorumseal.kernel.statements import Request, Statement
 from quorumseal.proofs.signatures.encodings import Base64
 from quorumseal.proofs.strict_json.objects import JsonObject
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.refusal import require
 from quorumseal.rules.notes import attachments_of, request_notes, require_readable
 
 SALT_BYTES: Final = 16

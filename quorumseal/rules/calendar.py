@@ -10,9 +10,9 @@ from datetime import UTC, date, datetime, time, timedelta, tzinfo
 from itertools import islice
 from typing import Annotated, Final, TypeAlias
 
+from quorumseal.errors import FormatError, QuorumsealError, quoted
+from quorumseal.frozen import Frozen
 from quorumseal.proofs.strict_json.objects import JsonObject, text_format
-from quorumseal.refusal import FormatError, Refusal, quoted
-from quorumseal.value import Value
 
 DAYS: Final = ("monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday")
 MAX_SPAN_DAYS: Final = 366
@@ -23,38 +23,38 @@ _ZONE: Final = re.compile(r"[A-Za-z][A-Za-z0-9_+/-]{0,63}")
 _HOUR: Final = re.compile(r"(?:[01][0-9]|2[0-3]):[0-5][0-9]")
 
 
-class WorkingTime(Value):
+class BusinessDuration(Frozen):
     """A number of business days or hours."""
 
     count: int
     in_days: bool
 
 
-def read_span(text: str) -> timedelta | WorkingTime:
+def read_span(text: str) -> timedelta | BusinessDuration:
     """Read ``90s``, ``10m``, ``72h``, ``3d``, ``3bd`` or ``8bh``."""
     found = _SPAN.fullmatch(text)
     if found is None:
         raise FormatError(f"write a time such as 10m, 72h, 3d or 3bd (business days), not {quoted(text)}")
     if found[3]:
-        return WorkingTime(count=int(found[3]), in_days=found[4] == "d")
+        return BusinessDuration(count=int(found[3]), in_days=found[4] == "d")
     span = timedelta(seconds=int(found[1]) * _SECONDS[found[2]])
     if span > timedelta(days=MAX_SPAN_DAYS):
         raise FormatError(f"{quoted(text)} is more than a year")
     return span
 
 
-def write_span(span: timedelta | WorkingTime) -> str:
-    if isinstance(span, WorkingTime):
+def write_span(span: timedelta | BusinessDuration) -> str:
+    if isinstance(span, BusinessDuration):
         return f"{span.count}{'bd' if span.in_days else 'bh'}"
     seconds = int(span.total_seconds())
     unit = next(unit for unit, size in _SECONDS.items() if seconds % size == 0) if seconds else "s"
     return f"{seconds // _SECONDS[unit]}{unit}"
 
 
-Span: TypeAlias = Annotated[timedelta | WorkingTime, text_format(read_span, write_span)]
+Span: TypeAlias = Annotated[timedelta | BusinessDuration, text_format(read_span, write_span)]
 
 
-class Calendar(JsonObject):
+class BusinessCalendar(JsonObject):
     """When an organisation works.  It lists its own holidays, so all programs agree."""
 
     zone: str = "UTC"
@@ -76,7 +76,7 @@ class Calendar(JsonObject):
                 raise FormatError(f"{quoted(holiday)} is no date such as 2027-01-01")
 
 
-def add_span(start: datetime, span: Span, calendar: Calendar, zone: tzinfo) -> datetime:
+def add_span(start: datetime, span: Span, calendar: BusinessCalendar, zone: tzinfo) -> datetime:
     """Return when a span ends.  The caller loads the calendar's zone: no pure function knows its rules.
 
     A business day ends with its work: from Tuesday at 11:00, ``1bd`` is Wednesday's end.
@@ -97,13 +97,13 @@ def add_span(start: datetime, span: Span, calendar: Calendar, zone: tzinfo) -> d
         left -= ends - starts
 
 
-def shifts(calendar: Calendar, zone: tzinfo, first: date) -> Iterator[tuple[datetime, datetime]]:
+def shifts(calendar: BusinessCalendar, zone: tzinfo, first: date) -> Iterator[tuple[datetime, datetime]]:
     """Yield when work starts and ends on each working day, for a year; then refuse."""
     for offset in range(MAX_SPAN_DAYS):
         day = first + timedelta(days=offset)
         if DAYS[day.weekday()] in calendar.days and day.isoformat() not in calendar.holidays:
             yield _instant_of(day, calendar.starts, zone), _instant_of(day, calendar.ends, zone)
-    raise Refusal("request.working_time")
+    raise QuorumsealError("request.working_time")
 
 
 def _instant_of(day: date, hour: str, zone: tzinfo) -> datetime:

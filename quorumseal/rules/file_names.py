@@ -11,9 +11,9 @@ from string import punctuation
 from typing import Final
 from unicodedata import normalize
 
-from quorumseal.characters import is_invisible
+from quorumseal.errors import QuorumsealError, require
 from quorumseal.kernel.documents import Subject
-from quorumseal.refusal import Refusal, require
+from quorumseal.unsafe_characters import is_invisible
 
 MAX_FILE_NAME_BYTES: Final = 255
 """Of one folder or file, on the usual file systems."""
@@ -47,7 +47,7 @@ def check_names(paths: Sequence[str]) -> None:
 def _check_part(part: str, path: str) -> None:
     for character in part:
         if character in _FORBIDDEN or is_invisible(character):
-            raise Refusal("request.name_character", name=path, character=character)
+            raise QuorumsealError("request.name_character", name=path, character=character)
     require(not _HIDES.search(part), "request.name_ends", name=path)
     is_portable = len(part.encode()) <= MAX_FILE_NAME_BYTES and normalize("NFC", part) == part
     require(is_portable and not _WINDOWS_DEVICE.fullmatch(part.lower()), "request.name_portable", name=path)

@@ -4,13 +4,13 @@
 from collections.abc import Iterable
 from typing import Final
 
+from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Subject
-from quorumseal.value import Value
 
 IMAGE_SCHEME: Final = "oci://"
 
 
-class RequestedImage(Value):
+class RequestedImage(Frozen):
     """The artifacts that have one ``uri``."""
 
     uri: str

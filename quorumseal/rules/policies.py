@@ -4,20 +4,20 @@
 from functools import lru_cache
 from typing import Final
 
+from quorumseal.errors import require
+from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import read_payload
 from quorumseal.kernel.entries import Entry, read_entry
 from quorumseal.kernel.policy import Policy, Root
-from quorumseal.kernel.roots import SignedPolicy
-from quorumseal.proofs.strict_json.fields import Fields
-from quorumseal.refusal import require
-from quorumseal.rules import labels
-from quorumseal.rules.history import History
-from quorumseal.value import Value
+from quorumseal.kernel.root_chain import SignedPolicy
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.rules import index_keys
+from quorumseal.rules.log_store import LogHistory
 
 MAX_REMEMBERED_POLICIES: Final = 32
 
 
-class LoggedPolicy(Value):
+class LoggedPolicy(Frozen):
     """What a policy entry holds."""
 
     position: int
@@ -39,7 +39,7 @@ class LoggedPolicy(Value):
 
 @lru_cache(maxsize=MAX_REMEMBERED_POLICIES)
 def _read_signed(entry: bytes) -> SignedPolicy:
-    return SignedPolicy.read(Fields(read_entry(entry).body))
+    return SignedPolicy.read(FieldReader(read_entry(entry).body))
 
 
 @lru_cache(maxsize=MAX_REMEMBERED_POLICIES)
@@ -52,22 +52,22 @@ def read_root(payload: bytes) -> Root:
     return read_payload(payload, Root)
 
 
-def load_policy(history: History, digest: str) -> LoggedPolicy:
-    found = history.find(labels.policy(digest))
+def load_policy(history: LogHistory, digest: str) -> LoggedPolicy:
+    found = history.find(index_keys.policy(digest))
     require(bool(found), "policy.unknown", policy=digest)
     return LoggedPolicy.of(found[0].position, found[0].entry)
 
 
-def all_policies(history: History) -> list[LoggedPolicy]:
+def all_policies(history: LogHistory) -> list[LoggedPolicy]:
     """Return them with the oldest first."""
-    return [LoggedPolicy.of(each.position, each.entry) for each in history.find(labels.POLICIES)]
+    return [LoggedPolicy.of(each.position, each.entry) for each in history.find(index_keys.POLICIES)]
 
 
-def all_logs(history: History) -> list[LoggedPolicy]:
+def all_logs(history: LogHistory) -> list[LoggedPolicy]:
     """Return the first entry of each log, the oldest first."""
-    return [LoggedPolicy.of(each.position, each.entry) for each in history.find(labels.LOGS)]
+    return [LoggedPolicy.of(each.position, each.entry) for each in history.find(index_keys.LOGS)]
 
 
-def find_first_position(history: History, origin: str) -> int | None:
+def find_first_position(history: LogHistory, origin: str) -> int | None:
     """Return where the log with this origin begins."""
-    return next((each.position for each in history.find(labels.origin(origin))), None)
+    return next((each.position for each in history.find(index_keys.origin(origin))), None)

@@ -7,21 +7,21 @@ from functools import cache, partial
 from itertools import islice
 from typing import Final, TypeAlias
 
+from quorumseal.errors import require
 from quorumseal.kernel.documents import MAX_CLOCK_SKEW
-from quorumseal.kernel.policy import Action, Log
-from quorumseal.kernel.roots import SignedPolicy
+from quorumseal.kernel.log_proofs import InclusionProof
+from quorumseal.kernel.policy import Action, LogConfig
+from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.kernel.statements import MAX_OPEN_TIME
 from quorumseal.kernel.status import MAX_RECENT_CEREMONIES, RecentCeremony, Status
 from quorumseal.kernel.verifier import Bundle
-from quorumseal.kernel.witnesses import Proof
 from quorumseal.proofs.strict_json.values import cut_to_milliseconds
-from quorumseal.refusal import require
-from quorumseal.rules import labels
-from quorumseal.rules.cases import Case, load_case
-from quorumseal.rules.history import History, Logged
+from quorumseal.rules import index_keys
+from quorumseal.rules.ceremony_state import CeremonyState, load_case
+from quorumseal.rules.cosignatures import open_sighting
+from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.policies import find_first_position, load_policy
 from quorumseal.rules.state import LogState, find_witnessed_status, outcomes_of
-from quorumseal.rules.witnessing import open_sighting
 
 MAX_RECENT_BYTES: Final = 2 << 20
 """A status file that is too large to be read would revoke nothing."""
@@ -30,7 +30,7 @@ Prover: TypeAlias = Callable[[int, int, int], Sequence[bytes]]
 """From the position of a log's first entry, an index and a size to the path of inclusion."""
 
 
-def make_bundle(case: Case, history: History, prove: Prover) -> Bundle:
+def make_bundle(case: CeremonyState, history: LogHistory, prove: Prover) -> Bundle:
     """Return the bundle of a witnessed case."""
     require(case.is_witnessed, "release.unwitnessed", release=case.release)
     policy = case.ceremony.policy
@@ -41,12 +41,12 @@ def make_bundle(case: Case, history: History, prove: Prover) -> Bundle:
     )
 
 
-def witnessed_since(history: History, position: int) -> list[Case]:
+def witnessed_since(history: LogHistory, position: int) -> list[CeremonyState]:
     """Return the cases that got their bundle at a position or later, in the order of their commits."""
-    cases: list[Case] = []
-    earlier = history.find(labels.COSIGNATURES, newest=1, before=position)
+    cases: list[CeremonyState] = []
+    earlier = history.find(index_keys.COSIGNATURES, newest=1, before=position)
     before, policy_of = None, cache(partial(load_policy, history))
-    while commits := history.find(labels.COMMITS, newest=1, before=before):
+    while commits := history.find(index_keys.COMMITS, newest=1, before=before):
         commit = commits[0].entry
         if earlier and commit.at + MAX_OPEN_TIME + MAX_CLOCK_SKEW < earlier[0].entry.at:
             break  # its request had expired
@@ -72,9 +72,9 @@ def changes_publication(before: LogState, after: LogState) -> bool:
     return kept != old.commits or not all(case and case.request.action.releases for case in cases)
 
 
-def _cosignatures_of(commit: Logged, history: History) -> list[Logged]:
+def _cosignatures_of(commit: StoredEntry, history: LogHistory) -> list[StoredEntry]:
     """Read from the end: the statements before a commit are many, and large."""
-    label, later = labels.ceremony(commit.entry.ceremony or ""), list[Logged]()
+    label, later = index_keys.ceremony(commit.entry.ceremony or ""), list[StoredEntry]()
     (found,) = history.find(label, newest=1)
     while found.position > commit.position:
         later.append(found)
@@ -82,19 +82,19 @@ def _cosignatures_of(commit: Logged, history: History) -> list[Logged]:
     return [each for each in reversed(later) if each.entry.ceremony is None]
 
 
-def bundle_name(case: Case) -> str:
+def bundle_name(case: CeremonyState) -> str:
     """Return the name under which ``verify`` finds it.  A later release of the version takes its place."""
     action = case.request.action
     return f"{case.release}{'' if action is Action.RELEASE else f'@{action}'}.quorumseal.json"
 
 
 def make_status(
-    state: LogState, history: History, prove: Prover, *, at: datetime
+    state: LogState, history: LogHistory, prove: Prover, *, at: datetime
 ) -> tuple[SignedPolicy, Status] | None:
     """Return the newest status that witnesses have seen, for the log's present key to sign."""
     if (logged := find_witnessed_status(state, history)) is None:
         return None
-    notes = (_entry_at(history, labels.COSIGNATURES, each.note) for each in state.witnessing.proving)
+    notes = (_entry_at(history, index_keys.COSIGNATURES, each.note) for each in state.witnessing.proving)
     adopted = load_policy(history, logged.entry.policy)
     status = Status(
         signed_at=cut_to_milliseconds(max(at, state.ledger.at)),
@@ -106,10 +106,12 @@ def make_status(
     return adopted.signed, status
 
 
-def _recent(status: Logged, state: LogState, history: History, at: datetime) -> Iterator[RecentCeremony]:
+def _recent(
+    status: StoredEntry, state: LogState, history: LogHistory, at: datetime
+) -> Iterator[RecentCeremony]:
     """S3.  Yield the revocations and running holds after a status entry, which its policy can judge."""
     room = MAX_RECENT_BYTES
-    for each in history.find(labels.revocations(), before=state.size):
+    for each in history.find(index_keys.revocations(), before=state.size):
         if each.position > status.position and each.entry.policy == status.entry.policy:
             case = load_case(history, each.entry.ceremony or "")
             size, until = sum(len(logged.entry.data) for logged in case.chain), case.ceremony.until
@@ -119,16 +121,18 @@ def _recent(status: Logged, state: LogState, history: History, at: datetime) -> 
 
 
 def _prove(
-    logged: Logged, notes: Iterable[Logged], log: Log, history: History, prove: Prover
-) -> tuple[Proof, ...]:
+    logged: StoredEntry, notes: Iterable[StoredEntry], log: LogConfig, history: LogHistory, prove: Prover
+) -> tuple[InclusionProof, ...]:
     first = find_first_position(history, log.origin) or 0
     index = logged.position - first
     sightings = (open_sighting(each.entry, log) for each in notes)
     return tuple(
-        Proof(index=index, inclusion=tuple(prove(first, index, each.checkpoint.size)), checkpoint=each.note)
+        InclusionProof(
+            index=index, inclusion=tuple(prove(first, index, each.checkpoint.size)), checkpoint=each.note
+        )
         for each in sightings
     )
 
 
-def _entry_at(history: History, label: str, position: int) -> Logged:
+def _entry_at(history: LogHistory, label: str, position: int) -> StoredEntry:
     return history.find(label, newest=1, before=position + 1)[0]

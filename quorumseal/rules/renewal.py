@@ -17,32 +17,32 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.signers import Key
 from quorumseal.kernel.statements import Approval, Request
-from quorumseal.refusal import Refusal, require
-from quorumseal.rules import labels
-from quorumseal.rules.cases import Case, cases_of, load_case
-from quorumseal.rules.history import History
+from quorumseal.rules import index_keys
+from quorumseal.rules.ceremony_state import CeremonyState, cases_of, load_case
+from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import DecisionNotes, RequestNotes, decision_notes, require_readable
 from quorumseal.rules.outcomes import is_listed
-from quorumseal.rules.standing import find_void_keys, needs_any_of
+from quorumseal.rules.pending_approvers import whose_turn
+from quorumseal.rules.policy_settings import PolicySettings, require_terms, terms_of
 from quorumseal.rules.state import LogState
-from quorumseal.rules.terms import Terms, require_terms, terms_of
-from quorumseal.rules.turns import whose_turn
-from quorumseal.value import Value, replace
+from quorumseal.rules.validity import find_void_keys, needs_any_of
 
 
-class Backlog(Value):
+class Backlog(Frozen):
     """What people must do after policy changes. Each mapping lists the affected cases by person."""
 
-    to_resume: Mapping[str, list[Case]]
-    to_rerun: Mapping[str, list[Case]]
+    to_resume: Mapping[str, list[CeremonyState]]
+    to_rerun: Mapping[str, list[CeremonyState]]
     """Requests of CI jobs that the coordinator has not resumed, by the person who started the job."""
-    to_renew: Mapping[str, list[Case]]
+    to_renew: Mapping[str, list[CeremonyState]]
     """Resumed requests that wait for the renewal of this person's approval."""
 
 
-def find_backlog(state: LogState, history: History, *, at: datetime) -> Backlog:
+def find_backlog(state: LogState, history: LogHistory, *, at: datetime) -> Backlog:
     """Return the requests that can be resumed and the approvals that can be renewed."""
     backlog = Backlog(to_resume=defaultdict(list), to_rerun=defaultdict(list), to_renew=defaultdict(list))
     for case, can_resume in find_interrupted(state, history, at=at):
@@ -61,13 +61,15 @@ def find_backlog(state: LogState, history: History, *, at: datetime) -> Backlog:
     return backlog
 
 
-def draft_resumed_request(case: Case, policy: str, *, at: datetime) -> Request:
+def draft_resumed_request(case: CeremonyState, policy: str, *, at: datetime) -> Request:
     """Return an interrupted request with a new policy and date, and with its deadline as last extended."""
     notes = replace(require_readable(case.notes), deadline=case.deadline, supersedes=None)
     return replace(case.request, policy=policy, signed_at=at, notes=notes.to_json())
 
 
-def find_interrupted(state: LogState, history: History, *, at: datetime) -> list[tuple[Case, bool]]:
+def find_interrupted(
+    state: LogState, history: LogHistory, *, at: datetime
+) -> list[tuple[CeremonyState, bool]]:
     """Return the interrupted requests that nobody has repeated and whose deadlines have not passed.
 
     Each comes with whether its requester can resume it.
@@ -82,12 +84,14 @@ def find_interrupted(state: LogState, history: History, *, at: datetime) -> list
     return found
 
 
-def is_latest_attempt(case: Case, cases: Sequence[Case]) -> bool:
+def is_latest_attempt(case: CeremonyState, cases: Sequence[CeremonyState]) -> bool:
     """Return whether the requester has not asked for the same action on this version since."""
     return _attempts(case, cases)[-1].request == case.request
 
 
-def is_resumable(case: Case, cases: Sequence[Case], state: LogState, *, at: datetime) -> bool:
+def is_resumable(
+    case: CeremonyState, cases: Sequence[CeremonyState], state: LogState, *, at: datetime
+) -> bool:
     """Return whether a request can be resumed now. ``cases`` are all cases of its version."""
     signers = (signer for signer in state.policy.signers if signer.name == case.request.signer)
     key = case.ceremony.request_key
@@ -101,13 +105,13 @@ def is_resumable(case: Case, cases: Sequence[Case], state: LogState, *, at: date
     )
 
 
-def is_from_job(case: Case) -> bool:
+def is_from_job(case: CeremonyState) -> bool:
     """Return whether the coordinator signed a request for a CI job, and therefore resumes it by itself."""
     terms = terms_of(case.ceremony.policy)
-    return isinstance(terms, Terms) and case.request.signer in terms.job_machines
+    return isinstance(terms, PolicySettings) and case.request.signer in terms.job_machines
 
 
-def find_predecessors(case: Case, cases: Sequence[Case]) -> list[Case]:
+def find_predecessors(case: CeremonyState, cases: Sequence[CeremonyState]) -> list[CeremonyState]:
     """Return the unbroken sequence of interrupted requests that a request resumes, the oldest first."""
     attempts = _attempts(case, _since_last_ending(cases))
     if not attempts or attempts.pop().request != case.request:
@@ -118,18 +122,18 @@ def find_predecessors(case: Case, cases: Sequence[Case]) -> list[Case]:
     return sequence[:-1]
 
 
-def first_requested_at(case: Case, cases: Sequence[Case]) -> datetime:
+def first_requested_at(case: CeremonyState, cases: Sequence[CeremonyState]) -> datetime:
     """Return when the log first took a request, which is when a CI job's token must have been valid."""
     return [*find_predecessors(case, cases), case][0].chain[0].entry.at
 
 
 def find_original_approval(
-    case: Case, cases: Sequence[Case], key: Key, state: LogState, history: History
+    case: CeremonyState, cases: Sequence[CeremonyState], key: Key, state: LogState, history: LogHistory
 ) -> Approval:
     """Return the reviewed approval that a key may renew for an open request, with the roles that it held.
 
     Raises:
-        Refusal: ``decision.renewal``, with a ``cause``, if the key has no such approval.
+        QuorumsealError: ``decision.renewal``, with a ``cause``, if the key has no such approval.
     """
     require(
         not any(other.has_rejection for other in _attempts(case, _since_last_ending(cases))),
@@ -152,10 +156,12 @@ def find_original_approval(
                 is_discredited = case.request.action.releases and _has_lost_release(earlier, state, history)
                 require(not is_discredited, "decision.renewal", cause="baseline")
                 return replace(approval, roles=approval.roles & old.roles_held(approval.signer, key))
-    raise Refusal("decision.renewal", cause="key")
+    raise QuorumsealError("decision.renewal", cause="key")
 
 
-def check_renewal(approval: Approval, key: Key, case: Case, state: LogState, history: History) -> None:
+def check_renewal(
+    approval: Approval, key: Key, case: CeremonyState, state: LogState, history: LogHistory
+) -> None:
     """Refuse an approval that claims to be a renewal but is not one, or that says more than its original."""
     notes = require_readable(decision_notes(approval))
     if notes.renews is None:
@@ -173,7 +179,11 @@ def check_renewal(approval: Approval, key: Key, case: Case, state: LogState, his
 
 
 def who_can_renew(
-    case: Case, cases: Sequence[Case], names: Sequence[str], state: LogState, history: History
+    case: CeremonyState,
+    cases: Sequence[CeremonyState],
+    names: Sequence[str],
+    state: LogState,
+    history: LogHistory,
 ) -> tuple[str, ...]:
     """Return those of the named people who have an approval that they can renew for an open request."""
     able = set()
@@ -181,25 +191,25 @@ def who_can_renew(
         for signed in earlier.ceremony.decisions:
             name, key = signed.decision.signer, signed.key
             if name in names and state.policy.roles_held(name, key) and key.id not in state.blocked:
-                with suppress(Refusal):
+                with suppress(QuorumsealError):
                     find_original_approval(case, cases, key, state, history)
                     able.add(name)
     return tuple(sorted(able & state.policy.persons))
 
 
-def _has_lost_release(reviewed: Case, state: LogState, history: History) -> bool:
+def _has_lost_release(reviewed: CeremonyState, state: LogState, history: LogHistory) -> bool:
     """Return whether a release of the product was revoked, held, or made void after a request was logged.
 
     A review shows only what changed since an earlier release. If that release came from a thief, the review
     did not show the thief's code, and must not be reused.
     """
     product, before = reviewed.request.product, reviewed.ceremony.policy.revoked_keys
-    stops = history.find(labels.revocations(product), newest=1)
+    stops = history.find(index_keys.revocations(product), newest=1)
     if any(stop.position > reviewed.chain[0].position for stop in stops):
         return True
     revoked = state.policy.revoked_keys
     added = [key for key in revoked if key not in before]
-    for commit in reversed(history.find(labels.released(product)) if added else ()):
+    for commit in reversed(history.find(index_keys.released(product)) if added else ()):
         release = load_case(history, commit.entry.ceremony or "")
         if is_listed(release, state.inherited) and not find_void_keys(release, added, state, history):
             break  # The newly revoked keys still count for this release, and so for all earlier ones.
@@ -208,7 +218,7 @@ def _has_lost_release(reviewed: Case, state: LogState, history: History) -> bool
     return False
 
 
-def _may_be_repeated(case: Case) -> bool:
+def _may_be_repeated(case: CeremonyState) -> bool:
     """A break-glass release or a hold lasts from its request's date, so a repetition would prolong it."""
     is_readable = isinstance(case.notes, RequestNotes)
     return (
@@ -216,7 +226,7 @@ def _may_be_repeated(case: Case) -> bool:
     )
 
 
-def _resumes(new: Case, old: Case) -> bool:
+def _resumes(new: CeremonyState, old: CeremonyState) -> bool:
     """A new log may have lost a veto or a commit of the old log, so nothing is renewed across logs."""
     if not _may_be_repeated(old) or old.ceremony.policy.log.origin != new.ceremony.policy.log.origin:
         return False
@@ -225,13 +235,13 @@ def _resumes(new: Case, old: Case) -> bool:
     return has_same_key and replace(expected, digest=new.request.digest) == new.request
 
 
-def _since_last_ending(cases: Sequence[Case]) -> Sequence[Case]:
+def _since_last_ending(cases: Sequence[CeremonyState]) -> Sequence[CeremonyState]:
     """Any ending other than an interruption uses up all approvals of the version's earlier requests."""
     ended = (index for index, case in enumerate(cases) if case.ending and not case.is_interrupted)
     return cases[max(ended, default=-1) + 1 :]
 
 
-def _attempts(case: Case, cases: Sequence[Case]) -> list[Case]:
+def _attempts(case: CeremonyState, cases: Sequence[CeremonyState]) -> list[CeremonyState]:
     """Return the cases in which the same requester asks for the same action."""
 
     def purpose(request: Request) -> object:

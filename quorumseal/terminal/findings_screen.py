@@ -5,14 +5,14 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from quorumseal.record.attached import MISSING_FINDINGS
+from quorumseal.record.attachments import MISSING_FINDINGS
 from quorumseal.record.findings import Finding, arrange_findings
-from quorumseal.record.marks import Mark
 from quorumseal.record.requests import SharedFinding
-from quorumseal.terminal.foreign_text import visible
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
-from quorumseal.terminal.words import count_text, names_text
+from quorumseal.terminal.untrusted_text import visible
 
 MAX_CALM_FINDINGS: Final = 4
 MAX_FINDINGS_WITH_QUOTES: Final = 5
@@ -40,7 +40,7 @@ def draw_shared_findings(screen: Screen, shared: Iterable[SharedFinding], you: s
         for number, finding in enumerate(shown):
             _draw_foreign(screen, finding, with_quotes=number < MAX_FINDINGS_WITH_QUOTES)
         if folded := len(findings) - len(shown):
-            screen.say(Mark.FACT, f"{count_text(folded, 'more fact')}: --json has all", indent=GAP)
+            screen.say(Severity.FACT, f"{count_text(folded, 'more fact')}: --json has all", indent=GAP)
 
 
 def _draw_foreign(screen: Screen, finding: Finding, *, with_quotes: bool) -> None:

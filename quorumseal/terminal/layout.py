@@ -7,43 +7,43 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final, TextIO
 from unicodedata import category, east_asian_width
 
-from quorumseal.record.marks import Mark
-from quorumseal.value import Value
+from quorumseal.frozen import Frozen
+from quorumseal.record.severity import Severity
 
 PLAIN_WIDTH: Final = 100
 _MIN_WIDTH: Final = 20
 
 
 _SIGNS: Final = {
-    Mark.ALARM: ("✗", "31"),
-    Mark.WARNING: ("!", "33"),
-    Mark.UNKNOWN: ("?", "36"),
-    Mark.PROVED: ("✓", "32"),
-    Mark.CLAIM: ("»", "2"),
-    Mark.FACT: ("·", "2"),
-    Mark.WAITING: ("○", "34"),
+    Severity.ALARM: ("✗", "31"),
+    Severity.WARNING: ("!", "33"),
+    Severity.UNKNOWN: ("?", "36"),
+    Severity.PROVED: ("✓", "32"),
+    Severity.CLAIM: ("»", "2"),
+    Severity.FACT: ("·", "2"),
+    Severity.WAITING: ("○", "34"),
 }
 """Each with its colour."""
 
 
-class Look(Value):
+class OutputStyle(Frozen):
     """The width and colours of one output."""
 
     width: int = PLAIN_WIDTH
     colour: bool = False
 
-    def mark(self, mark: Mark) -> str:
+    def mark(self, mark: Severity) -> str:
         return self.tint(*_SIGNS[mark])
 
     def tint(self, text: str, colour: str | None) -> str:
         return f"\x1b[{colour}m{text}\x1b[0m" if self.colour and colour else text
 
 
-def look_of(stream: TextIO, environment: Mapping[str, str]) -> Look:
+def look_of(stream: TextIO, environment: Mapping[str, str]) -> OutputStyle:
     """Return the look for a stream; no colours without a terminal or with ``NO_COLOR`` (no-color.org)."""
     on_terminal = stream.isatty()
     dumb = environment.get("TERM", "") == "dumb"
-    return Look(
+    return OutputStyle(
         width=_width(stream, environment) if on_terminal else PLAIN_WIDTH,
         colour=on_terminal and not dumb and not environment.get("NO_COLOR"),
     )

@@ -5,30 +5,30 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from quorumseal.kernel.policy import Action
-from quorumseal.record.attached import NOT_FOUND_BY_ALL
+from quorumseal.record.attachments import NOT_FOUND_BY_ALL
 from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, arrange_findings, as_others_read_it
-from quorumseal.record.marks import Mark
-from quorumseal.record.record import Record, State
-from quorumseal.record.requests import RequestRecord, RoleRecord, SeatedApproval
+from quorumseal.record.record import ReleaseRecord, ReleaseState
+from quorumseal.record.requests import CountedApproval, RequestRecord, RoleRecord
+from quorumseal.record.severity import Severity
 from quorumseal.record.timeline import REPORTED
-from quorumseal.rules.cases import Ending
+from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.terminal.findings_screen import draw_findings as draw_findings
 from quorumseal.terminal.findings_screen import draw_shared_findings
-from quorumseal.terminal.foreign_text import as_name
+from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.summary_line import Viewer as Viewer
+from quorumseal.terminal.summary_line import awaited_text, next_commands, request_line, verdict_words
+from quorumseal.terminal.summary_line import verdict_line as verdict_line
 from quorumseal.terminal.timeline_screen import draw_timeline
 from quorumseal.terminal.times import duration_text
-from quorumseal.terminal.verdict_line import Viewer as Viewer
-from quorumseal.terminal.verdict_line import awaited_text, next_commands, request_line, verdict_words
-from quorumseal.terminal.verdict_line import verdict_line as verdict_line
-from quorumseal.terminal.words import count_text, names_text
+from quorumseal.terminal.untrusted_text import as_name
 
 MAX_SHOWN_FILES: Final = 8
 _MAX_NAME_COLUMNS: Final = 28
 
 
-def draw_record(screen: Screen, record: Record, viewer: Viewer, *, explain: bool = False) -> None:
+def draw_record(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, explain: bool = False) -> None:
     """Draw all about a release."""
     draw_verdict(screen, record, viewer)
     main = record.request(record.main)
@@ -46,12 +46,12 @@ def draw_record(screen: Screen, record: Record, viewer: Viewer, *, explain: bool
 
 
 def draw_review(
-    screen: Screen, record: Record, viewer: Viewer, request: str, found: Sequence[Finding]
+    screen: Screen, record: ReleaseRecord, viewer: Viewer, request: str, found: Sequence[Finding]
 ) -> None:
     """Draw what somebody is asked to decide on, with what their own machine found."""
     asked, own = record.request(request), arrange_findings(found)
     screen.say(*request_line(record, asked, viewer))
-    if request != record.main or record.verdict.state is not State.WAITING:
+    if request != record.main or record.verdict.state is not ReleaseState.WAITING:
         screen.say(*verdict_line(record, viewer))
     seen = set(map(as_others_read_it, own))
     theirs = [each for each in asked.findings if each.finding not in seen]
@@ -75,33 +75,35 @@ def draw_review(
         screen.quote(asked.reason)
 
 
-def draw_verdict(screen: Screen, record: Record, viewer: Viewer) -> None:
+def draw_verdict(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
     """Draw how a release stands, and each other request about it that is open."""
     screen.say(*verdict_line(record, viewer))
     _draw_other_requests(screen, record, viewer)
 
 
-def _draw_other_requests(screen: Screen, record: Record, viewer: Viewer, *, indent: str = "") -> None:
+def _draw_other_requests(screen: Screen, record: ReleaseRecord, viewer: Viewer, *, indent: str = "") -> None:
     for request in record.requests:
-        if request.is_open and (request.digest != record.main or record.verdict.state is not State.WAITING):
+        if request.is_open and (
+            request.digest != record.main or record.verdict.state is not ReleaseState.WAITING
+        ):
             screen.say(*request_line(record, request, viewer), indent=indent)
 
 
-def draw_next(screen: Screen, record: Record, viewer: Viewer) -> None:
+def draw_next(screen: Screen, record: ReleaseRecord, viewer: Viewer) -> None:
     if commands := next_commands(record, viewer):
         screen.line()
     for label, command in commands:
         screen.command(label, command)
 
 
-def draw_list(screen: Screen, records: Sequence[Record], viewer: Viewer) -> None:
+def draw_list(screen: Screen, records: Sequence[ReleaseRecord], viewer: Viewer) -> None:
     """Draw a row for each release, and one more for each other request that is open."""
     names = [f"{each.product}@{each.version}" for each in records]
     width = min(max(map(len, names), default=0), _MAX_NAME_COLUMNS)
     for name, record in zip(names, records, strict=True):
         mark, words = verdict_words(record, viewer)
         concerns = record.verdict.alarms + record.verdict.warnings
-        if concerns and mark is Mark.WAITING:
+        if concerns and mark is Severity.WAITING:
             words += f"; {count_text(concerns, 'warning')}"
         screen.item(name.ljust(width), words, mark=mark, indent="")
         _draw_other_requests(screen, record, viewer, indent=GAP)
@@ -118,7 +120,7 @@ def draw_seats(screen: Screen, request: RequestRecord, viewer: Viewer, *, with_r
     )
     width = max(len(each.role) for each in request.seats)
     # What is committed had its quorum, so only a revoked key leaves one of its seats empty.
-    empty = "the key that approved it is revoked" if request.ending is Ending.COMMITTED else "nobody"
+    empty = "the key that approved it is revoked" if request.ending is EndReason.COMMITTED else "nobody"
     for role in request.seats:
         words = "; ".join(_seat_words(role, viewer)) or empty
         screen.item(role.role.ljust(width), words, mark=_seat_mark(role, request))
@@ -128,16 +130,16 @@ def draw_seats(screen: Screen, request: RequestRecord, viewer: Viewer, *, with_r
                 screen.quote(each.wrote, indent=GAP * 2, max_lines=3)
 
 
-def _seat_mark(role: RoleRecord, request: RequestRecord) -> Mark:
+def _seat_mark(role: RoleRecord, request: RequestRecord) -> Severity:
     if any(each.despite for each in role.signed):
-        return Mark.WARNING
+        return Severity.WARNING
     if len(role.signed) == role.needs:
-        return Mark.PROVED
-    return Mark.WAITING if request.is_open else Mark.FACT
+        return Severity.PROVED
+    return Severity.WAITING if request.is_open else Severity.FACT
 
 
 def _seat_words(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
-    def person(approval: SeatedApproval) -> str:
+    def person(approval: CountedApproval) -> str:
         name = "you" if approval.who == viewer.name else approval.who
         if approval.is_renewed:
             return f"{name} (renewed)"
@@ -157,10 +159,10 @@ def _seat_words(role: RoleRecord, viewer: Viewer) -> Iterator[str]:
 
 def _draw_concern(screen: Screen, findings: Sequence[Finding], asked: RequestRecord) -> None:
     if warnings := [each.mark for each in findings if each.is_warning]:
-        mark = Mark.ALARM if Mark.ALARM in warnings else Mark.WARNING
+        mark = Severity.ALARM if Severity.ALARM in warnings else Severity.WARNING
         screen.say(mark, f"{count_text(len(warnings), 'warning')}. Ask before you approve.")
     elif asked.action.releases:
-        screen.say(Mark.UNKNOWN, "No program judged what the code does.")
+        screen.say(Severity.UNKNOWN, "No program judged what the code does.")
 
 
 def exceptions_of(request: RequestRecord) -> Iterator[str]:
@@ -174,10 +176,10 @@ def exceptions_of(request: RequestRecord) -> Iterator[str]:
 
 def _draw_exceptions(screen: Screen, request: RequestRecord) -> None:
     for says in exceptions_of(request):
-        screen.say(Mark.WARNING, says)
+        screen.say(Severity.WARNING, says)
     if request.action is Action.BREAK_GLASS and request.is_open and request.lasts:
         screen.say(
-            Mark.WARNING,
+            Severity.WARNING,
             f"It needs fewer people than a release, and counts for {duration_text(request.lasts)}",
         )
 
@@ -205,7 +207,7 @@ def _draw_asked(screen: Screen, request: RequestRecord) -> None:
         screen.add(f"and {len(names) - MAX_SHOWN_FILES:,} more: --json lists all")
 
 
-def _draw_reports(screen: Screen, record: Record) -> None:
+def _draw_reports(screen: Screen, record: ReleaseRecord) -> None:
     """Whoever ratifies reads what happened: the newest report of each who wrote one."""
     reports = {each.who: each.wrote for each in record.timeline if each.what == REPORTED and each.wrote}
     for who, wrote in reports.items():
@@ -220,11 +222,13 @@ def _draw_disagreements(screen: Screen, asked: RequestRecord, own: Sequence[Find
     approvals = (each for role in asked.seats for each in role.signed if each.who != viewer.name)
     if blind := [each.who for each in approvals if not warned <= set(each.despite)]:
         screen.say(
-            Mark.WARNING, f"{names_text(blind)} approved without some of these warnings. Ask why.", indent=GAP
+            Severity.WARNING,
+            f"{names_text(blind)} approved without some of these warnings. Ask why.",
+            indent=GAP,
         )
 
 
-def _draw_digests(screen: Screen, record: Record) -> None:
+def _draw_digests(screen: Screen, record: ReleaseRecord) -> None:
     screen.line()
     screen.line("Digests")
     screen.facts(

@@ -11,9 +11,9 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import Final, TextIO, TypeAlias
 
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.foreign_text import visible
-from quorumseal.terminal.layout import GAP, Look, align, columns, look_of, wrap
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.layout import GAP, OutputStyle, align, columns, look_of, wrap
+from quorumseal.terminal.untrusted_text import visible
 
 Progress: TypeAlias = Callable[[int, int], None]
 """Gets how much is done, and how much there is."""
@@ -26,11 +26,11 @@ _SECONDS_BETWEEN_DRAWINGS: Final = 0.2
 class Screen:
     """Lines for one stream, wrapped to its width."""
 
-    def __init__(self, stream: TextIO, look: Look | None = None) -> None:
+    def __init__(self, stream: TextIO, look: OutputStyle | None = None) -> None:
         self._stream, self._look = stream, look or look_of(stream, os.environ)
         self._width = self._look.width - len(GAP)
 
-    def say(self, mark: Mark, text: str, *, indent: str = "") -> None:
+    def say(self, mark: Severity, text: str, *, indent: str = "") -> None:
         first, *rest = wrap(_printable(text), self._width - len(indent))
         self._write([f"{indent}{self._look.mark(mark)} {first}", *(indent + GAP + line for line in rest)])
 
@@ -42,7 +42,7 @@ class Screen:
         """Write a heading, or an empty line."""
         self._write(wrap(_printable(text), self._look.width))
 
-    def item(self, label: str, text: str, *, mark: Mark | None = None, indent: str = GAP) -> None:
+    def item(self, label: str, text: str, *, mark: Severity | None = None, indent: str = GAP) -> None:
         """Write a line of a table whose labels the caller has padded."""
         lead = indent if mark is None else f"{indent}{self._look.mark(mark)} "
         taken = len(indent) + (0 if mark is None else len(GAP)) + columns(label) + len(GAP)
@@ -50,7 +50,7 @@ class Screen:
         self._write([f"{lead}{_printable(label)}{GAP}{first}", *(" " * taken + line for line in rest)])
 
     def quote(
-        self, text: str, *, indent: str = GAP, mark: Mark | None = None, max_lines: int = MAX_QUOTED_LINES
+        self, text: str, *, indent: str = GAP, mark: Severity | None = None, max_lines: int = MAX_QUOTED_LINES
     ) -> None:
         """Write somebody else's text.  Each line has a fence, which the text itself cannot contain."""
         lead = indent if mark is None else indent + GAP

@@ -5,15 +5,15 @@ from collections.abc import Sequence
 from datetime import UTC
 from typing import Final
 
-from quorumseal.record.timeline import Event
+from quorumseal.record.timeline import TimelineEvent
+from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import day_text, time_text
-from quorumseal.terminal.words import count_text
 
 MAX_SHOWN_EVENTS: Final = 30
 
 
-def draw_timeline(screen: Screen, events: Sequence[Event], *, whole: bool = False) -> None:
+def draw_timeline(screen: Screen, events: Sequence[TimelineEvent], *, whole: bool = False) -> None:
     shown = events if whole else events[-MAX_SHOWN_EVENTS:]
     screen.line("Timeline (UTC)")
     if earlier := len(events) - len(shown):
@@ -27,7 +27,7 @@ def draw_timeline(screen: Screen, events: Sequence[Event], *, whole: bool = Fals
             screen.quote(event.wrote, indent=" " * (len(label) + 4), max_lines=6)
 
 
-def event_text(event: Event) -> str:
+def event_text(event: TimelineEvent) -> str:
     despite = f" despite {count_text(len(event.despite), 'warning')}" if event.despite else ""
     until = "" if event.until is None else f" to {time_text(event.until)}"
     return f"{event.who} {event.what}{despite}{until}" if event.who else event.what

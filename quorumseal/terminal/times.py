@@ -4,7 +4,7 @@
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
-from quorumseal.terminal.words import count_text
+from quorumseal.terminal.formatting import count_text
 
 _UNITS: Final = (("day", timedelta(days=1)), ("hour", timedelta(hours=1)), ("minute", timedelta(minutes=1)))
 

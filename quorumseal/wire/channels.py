@@ -10,20 +10,19 @@ from typing import Any, Final
 
 import grpc
 
-from quorumseal.cli.refusals import CoordinatorRefusal
+from quorumseal.errors import CoordinatorError, QuorumsealError
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.refusal import Refusal
 from quorumseal.version import VERSION
-from quorumseal.wire.allowance import Allowance
-from quorumseal.wire.call_tokens import CALL_HEADER, TOKEN_RENEWED_AFTER, VERSION_HEADER, CallToken
-from quorumseal.wire.invitations import SERVER_NAME, read_addresses
-from quorumseal.wire.messages import SERVICE
-from quorumseal.wire.refusals import (
+from quorumseal.wire.auth_tokens import CALL_HEADER, TOKEN_RENEWED_AFTER, VERSION_HEADER, AuthToken
+from quorumseal.wire.errors import (
     PASSING_CODES,
     REFUSAL_TRAILER,
     STOPPING_CODES,
     read_refusal,
 )
+from quorumseal.wire.invitations import SERVER_NAME, read_addresses
+from quorumseal.wire.messages import SERVICE
+from quorumseal.wire.time_budget import CoordinatorTimeBudget
 
 PATIENCE_SECONDS: Final = 10.0
 """Longer than a standby needs to take over, so that no command fails meanwhile."""
@@ -59,7 +58,7 @@ class _NoAnswerError(Exception):
         self.cause = cause
 
 
-class Channels:
+class ChannelPool:
     """A channel for each address, so each name is resolved anew; safe for several threads."""
 
     def __init__(
@@ -69,13 +68,13 @@ class Channels:
         organisation: str,
         key: PrivateKey | str,
         patience: float,
-        allowance: Allowance,
+        allowance: CoordinatorTimeBudget,
     ) -> None:
         """A job has no ``key``: in its place stands its whole header."""
         self._address, self._organisation, self._key, self._patience = address, organisation, key, patience
         self._channels = [_open_channel(each, certificate_pem) for each in read_addresses(address)]
         self.allowance, self._current = allowance, 0
-        self._token: CallToken | None = None
+        self._token: AuthToken | None = None
         self._closed = threading.Event()
 
     def call(self, method: str, request: bytes, *, seconds: float) -> bytes:
@@ -109,8 +108,8 @@ class Channels:
             ):
                 raise self.unreachable(min(causes, key=lambda cause: cause == "coordinator.standby"))
 
-    def unreachable(self, cause: str) -> Refusal:
-        return Refusal("coordinator.unreachable", address=self._address, cause=cause)
+    def unreachable(self, cause: str) -> QuorumsealError:
+        return QuorumsealError("coordinator.unreachable", address=self._address, cause=cause)
 
     def close(self) -> None:
         self._closed.set()
@@ -134,7 +133,7 @@ class Channels:
             return self._key
         at, token = datetime.now(UTC), self._token
         if token is None or not timedelta(0) <= at - token.signed_at < TOKEN_RENEWED_AFTER:
-            self._token = token = CallToken.make(self._organisation, self._key, at=at)
+            self._token = token = AuthToken.make(self._organisation, self._key, at=at)
         return str(token)
 
 
@@ -148,7 +147,7 @@ def _read_error(error: grpc.RpcError) -> Exception:
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
         return _NoAnswerError("slow")
     if error.code() is grpc.StatusCode.RESOURCE_EXHAUSTED and "larger than max" in details:
-        return CoordinatorRefusal("limit.size")
+        return CoordinatorError("limit.size")
     return _NoAnswerError(next((ours for its, ours in _CAUSES.items() if its in details), "broken"))
 
 
@@ -159,7 +158,7 @@ def _open_channel(address: str, certificate_pem: bytes | None) -> grpc.Channel:
         options.append(("grpc.ssl_target_name_override", SERVER_NAME))
     roots = _system_authorities() if certificate_pem is None else certificate_pem
     if roots == b"":  # gRPC would take its own authorities
-        raise Refusal("certificate.malformed")
+        raise QuorumsealError("certificate.malformed")
     return grpc.secure_channel(f"dns:///{address}", grpc.ssl_channel_credentials(roots), options)
 
 

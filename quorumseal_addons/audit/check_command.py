@@ -6,23 +6,23 @@ from argparse import ArgumentParser, Namespace
 from datetime import UTC, datetime
 from typing import Final
 
-from quorumseal.cli.refusals import Exit
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.errors import ExitCode
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.words import names_text
-from quorumseal_addons.audit.answers.summary import Summary, find_gaps, summarise, summary_json
-from quorumseal_addons.audit.examination.audit import Audit
-from quorumseal_addons.audit.examination.comparison import judge_forks
-from quorumseal_addons.audit.pack import find_defects, read_manifest
-from quorumseal_addons.audit.screens import CHANGED_PACK, draw_defects, draw_limits, draw_reach, draw_summary
-from quorumseal_addons.audit.source import (
+from quorumseal.terminal.untrusted_text import as_word
+from quorumseal_addons.audit.log_source import (
     LogSource,
     add_against_option,
     add_source_options,
     compare_with,
     open_audit,
 )
+from quorumseal_addons.audit.log_verification.consistency import judge_forks
+from quorumseal_addons.audit.log_verification.context import AuditContext
+from quorumseal_addons.audit.pack import find_defects, read_manifest
+from quorumseal_addons.audit.queries.summary import AuditSummary, find_gaps, summarise, summary_json
+from quorumseal_addons.audit.screens import CHANGED_PACK, draw_defects, draw_limits, draw_reach, draw_summary
 
 ABOUT: Final = """\
 Was any rule bent?  Replays the whole log, with every signature, and lists what
@@ -44,10 +44,12 @@ def run(arguments: Namespace) -> int:
         agree = compare_with(audit, arguments.against)
         if summary is None or arguments.against:
             summary = summarise(audit)
-        code = Exit.CANNOT_TELL if find_gaps(audit) else Exit.DONE
-        code = Exit.REFUSED if defects or summary.count else code
+        code = ExitCode.CANNOT_TELL if find_gaps(audit) else ExitCode.DONE
+        code = ExitCode.REFUSED if defects or summary.count else code
         if arguments.json:
-            print_json({"done": code is Exit.DONE, "pack_defects": defects, **summary_json(summary, audit)})
+            print_json(
+                {"done": code is ExitCode.DONE, "pack_defects": defects, **summary_json(summary, audit)}
+            )
             return code
         screen = Screen(sys.stdout)
         if defects:
@@ -55,12 +57,12 @@ def run(arguments: Namespace) -> int:
         draw_summary(screen, summary, audit, source)
         draw_reach(screen, audit, at=datetime.now(UTC))
     if defects:  # again: the first line has scrolled away, and the exit code is that of any exception
-        screen.say(Mark.ALARM, CHANGED_PACK)
+        screen.say(Severity.ALARM, CHANGED_PACK)
     elif defects == []:
-        screen.say(Mark.PROVED, "Every file of the pack follows from its log")
+        screen.say(Severity.PROVED, "Every file of the pack follows from its log")
     if agree:
         others = names_text(map(as_word, arguments.against))
-        screen.say(Mark.PROVED, f"Nothing in {others} contradicts this log")
+        screen.say(Severity.PROVED, f"Nothing in {others} contradicts this log")
     draw_limits(screen)
     screen.line()
     if audit.forks:
@@ -71,9 +73,9 @@ def run(arguments: Namespace) -> int:
     return code
 
 
-def _check_pack(audit: Audit, folder: str) -> tuple[list[str], Summary | None]:
+def _check_pack(audit: AuditContext, folder: str) -> tuple[list[str], AuditSummary | None]:
     """A pack is judged by its own period.  Return its summary too, unless another period is asked about."""
-    own = Audit(audit.replay, read_manifest(folder).period)
+    own = AuditContext(audit.replay, read_manifest(folder).period)
     judge_forks(own, audit.replay.forks, "this copy")
     defects, summary = find_defects(own, folder)
     return defects, summary if own.period == audit.period else None

@@ -9,26 +9,26 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.record.marks import Mark
-from quorumseal.seams.host import open_host
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.addon_api.host import open_host
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.words import count_text
-from quorumseal_addons.audit.answers.summary import Summary, summary_json, verdict_of
-from quorumseal_addons.audit.examination.audit import Audit
-from quorumseal_addons.audit.examination.comparison import judge_forks
-from quorumseal_addons.audit.examination.period import Period
-from quorumseal_addons.audit.pack import FORKS, PAGES, Draw, add_size_option, write_pack
-from quorumseal_addons.audit.screens import draw_reach
-from quorumseal_addons.audit.source import (
+from quorumseal.terminal.untrusted_text import as_word
+from quorumseal_addons.audit.jsonl_export import follow_log, write_entries
+from quorumseal_addons.audit.log_source import (
     LogSource,
     add_against_option,
     add_source_options,
     compare_with,
     open_audit,
 )
-from quorumseal_addons.audit.stream import follow_log, write_entries
+from quorumseal_addons.audit.log_verification.consistency import judge_forks
+from quorumseal_addons.audit.log_verification.context import AuditContext
+from quorumseal_addons.audit.log_verification.period import Period
+from quorumseal_addons.audit.pack import FORKS, PAGES, SampleSpec, add_size_option, write_pack
+from quorumseal_addons.audit.queries.summary import AuditSummary, summary_json, verdict_of
+from quorumseal_addons.audit.screens import draw_reach
 
 ABOUT: Final = """\
 Writes an audit pack into a new folder: the whole log and, for the period, what
@@ -61,21 +61,21 @@ def run(arguments: Namespace) -> int:
     source, wants_lines = LogSource.of(arguments), arguments.entries or arguments.follow
     if wants_lines == (arguments.folder is not None):
         reason = "audit export writes either a pack or lines of JSON"
-        raise ExplainedError("usage.arguments", reason, "Name a new folder, or add --entries or --follow.")
+        raise UserFacingError("usage.arguments", reason, "Name a new folder, or add --entries or --follow.")
     if wants_lines:
         return _stream(source, arguments)
     folder: str = arguments.folder
     if os.path.lexists(folder):
-        raise ExplainedError("usage.file", f"{as_word(folder)} exists already", "Name a new folder.")
+        raise UserFacingError("usage.file", f"{as_word(folder)} exists already", "Name a new folder.")
     seed = arguments.sample
     if seed is not None and not seed.isprintable():
-        raise ExplainedError("usage.arguments", "A seed is one line of text", "Write it plainly.")
+        raise UserFacingError("usage.arguments", "A seed is one line of text", "Write it plainly.")
     with open_audit(source, arguments) as audit:
         compare_with(audit, arguments.against)
         # Whoever checks a pack has only the pack, so it says nothing that rests on other files, or on today.
-        packed = Audit(audit.replay, audit.period, audit.fetch)
+        packed = AuditContext(audit.replay, audit.period, audit.fetch)
         judge_forks(packed, audit.forks.values(), "this copy")
-        summary = _write(packed, None if seed is None else Draw(seed=seed, size=arguments.size), folder)
+        summary = _write(packed, None if seed is None else SampleSpec(seed=seed, size=arguments.size), folder)
         packed.doubts += audit.doubts
         packed.doubts += [
             f"Not in the pack: {each.says}" for each in audit.breaches if each not in packed.breaches
@@ -84,13 +84,13 @@ def run(arguments: Namespace) -> int:
             print_json({"done": True, "folder": folder, **summary_json(summary, packed)})
         else:
             _draw(Screen(sys.stdout), summary, packed, folder, source)
-    return Exit.DONE
+    return ExitCode.DONE
 
 
 def _stream(source: LogSource, arguments: Namespace) -> int:
     if source.period.since or source.period.until or (arguments.follow and source.copy):
         reason = "Entries go by position and not by time, and a file cannot be followed"
-        raise ExplainedError("usage.arguments", reason, "Use --position; or --entries with a file.")
+        raise UserFacingError("usage.arguments", reason, "Use --position; or --entries with a file.")
     position: int = arguments.position
     if arguments.follow:
         with open_host(arguments) as host:
@@ -103,7 +103,7 @@ def _stream(source: LogSource, arguments: Namespace) -> int:
         with open_audit(source, arguments) as audit:
             _check_position(position, audit.state.size)
             write_entries(audit.store.entries(position, audit.state.size), position, audit.store)
-    return Exit.DONE
+    return ExitCode.DONE
 
 
 def _check_position(position: int, size: int) -> None:
@@ -111,10 +111,10 @@ def _check_position(position: int, size: int) -> None:
     if position > size:
         reason = f"This log ends at position {size - 1}, so it cannot go on at {position}"
         next_step = "Check the number. If you were given later entries, this copy is old or another history."
-        raise ExplainedError("usage.arguments", reason, next_step)
+        raise UserFacingError("usage.arguments", reason, next_step)
 
 
-def _write(audit: Audit, sample: Draw | None, folder: str) -> Summary:
+def _write(audit: AuditContext, sample: SampleSpec | None, folder: str) -> AuditSummary:
     """The pack appears whole or not at all, and only its owner can read it."""
     try:
         with TemporaryDirectory(prefix=".quorumseal-", dir=Path(folder).absolute().parent) as drafts:
@@ -123,18 +123,22 @@ def _write(audit: Audit, sample: Draw | None, folder: str) -> Summary:
             draft.rename(folder)
     except OSError as error:
         reason = f"{as_word(folder)} cannot be written: {error.strerror}"
-        raise ExplainedError("usage.file", reason, "Check that you may write there, and have room.") from None
+        raise UserFacingError(
+            "usage.file", reason, "Check that you may write there, and have room."
+        ) from None
     return summary
 
 
-def _draw(screen: Screen, summary: Summary, audit: Audit, folder: str, source: LogSource) -> None:
+def _draw(screen: Screen, summary: AuditSummary, audit: AuditContext, folder: str, source: LogSource) -> None:
     screen.say(
-        Mark.FACT, f"Wrote {as_word(folder)}: {count_text(summary.releases, 'release')} {audit.period.text}"
+        Severity.FACT,
+        f"Wrote {as_word(folder)}: {count_text(summary.releases, 'release')} {audit.period.text}",
     )
     screen.say(*verdict_of(summary, audit))
     if audit.forks:
         screen.say(
-            Mark.ALARM, f"{as_word(str(Path(folder, FORKS)))} proves a fork to anybody with a copy of the log"
+            Severity.ALARM,
+            f"{as_word(str(Path(folder, FORKS)))} proves a fork to anybody with a copy of the log",
         )
     draw_reach(screen, audit, at=datetime.now(UTC))
     screen.line()

@@ -14,30 +14,29 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Annotated, Final, TextIO
 
-from quorumseal.cli.files import open_plain_file, read_bytes, reading
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.frozen import plain
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
-from quorumseal.proofs.strict_json.objects import Between, Inline, JsonObject
-from quorumseal.refusal import Refusal
-from quorumseal.rules import labels
+from quorumseal.proofs.strict_json.objects import Bounds, Inline, JsonObject
+from quorumseal.rules import index_keys
 from quorumseal.rules.publication import bundle_name, make_bundle
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.system.files import open_plain_file, read_bytes, reading
 from quorumseal.terminal.screen import count_meter
-from quorumseal.value import plain
-from quorumseal.wire.parcels import Item, read_parcel, write_parcel
-from quorumseal_addons.audit.answers.questions import QUESTIONS, SAMPLE
-from quorumseal_addons.audit.answers.release_answers import (
+from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.wire.transfer_files import Item, read_parcel, write_parcel
+from quorumseal_addons.audit.log_verification.context import AuditContext
+from quorumseal_addons.audit.log_verification.period import Period
+from quorumseal_addons.audit.log_verification.temporary_store import AttachmentKind
+from quorumseal_addons.audit.pack_pages import PackPageWriter, find_drawn_pages
+from quorumseal_addons.audit.queries.catalog import QUESTIONS, SAMPLE
+from quorumseal_addons.audit.queries.releases_report import (
     describe_release,
     draw_sample,
     record_of,
     releases_in,
 )
-from quorumseal_addons.audit.answers.rows import AuditRow, write_csv
-from quorumseal_addons.audit.answers.summary import Summary, ask_headed, summarise, summary_json
-from quorumseal_addons.audit.drawn_pages import DrawnPages, find_drawn_pages
-from quorumseal_addons.audit.examination.audit import Audit
-from quorumseal_addons.audit.examination.period import Period
-from quorumseal_addons.audit.examination.scratch import Content
+from quorumseal_addons.audit.queries.rows import AuditRow, write_csv
+from quorumseal_addons.audit.queries.summary import AuditSummary, ask_headed, summarise, summary_json
 
 MANIFEST: Final = "manifest.json"
 CHECKSUMS: Final = "SHA256SUMS"
@@ -48,11 +47,11 @@ MAX_SAMPLE_SIZE: Final = 10_000
 _MAX_STRANGE_FILES: Final = 100
 
 
-class Draw(JsonObject):
+class SampleSpec(JsonObject):
     """How a sample is drawn."""
 
     seed: str
-    size: Annotated[int, Between(1, MAX_SAMPLE_SIZE)]
+    size: Annotated[int, Bounds(1, MAX_SAMPLE_SIZE)]
 
 
 class PackManifest(Document):
@@ -61,7 +60,7 @@ class PackManifest(Document):
     TYPE = "https://quorumseal.dev/audit-pack/v1"
 
     period: Inline[Period]
-    sample: Draw | None = None
+    sample: SampleSpec | None = None
     pages: bool | None = None
     """Whether its maker had the add-on that draws them."""
 
@@ -79,9 +78,9 @@ def _read_size(text: str) -> int:
 def read_manifest(folder: str) -> PackManifest:
     try:
         return read_file(read_bytes(str(Path(folder, MANIFEST)), MAX_DOCUMENT_BYTES), PackManifest)
-    except Refusal:
+    except QuorumsealError:
         reason = f"{as_word(folder)} is no audit pack of this version: its {MANIFEST} cannot be read"
-        raise ExplainedError("pack.unknown", reason, "Name the folder that audit export wrote.") from None
+        raise UserFacingError("pack.unknown", reason, "Name the folder that audit export wrote.") from None
 
 
 def read_pack(folder: str) -> Iterator[Item]:
@@ -91,7 +90,9 @@ def read_pack(folder: str) -> Iterator[Item]:
         yield from read_parcel(str(forks))
 
 
-def write_pack(audit: Audit, sample: Draw | None, folder: Path, *, with_pages: bool = True) -> Summary:
+def write_pack(
+    audit: AuditContext, sample: SampleSpec | None, folder: Path, *, with_pages: bool = True
+) -> AuditSummary:
     """Fill an empty folder.  The audit must have been asked nothing, or the pack gets more attachments."""
     answered = ask_headed(audit)
     summary = summarise(audit, answered)
@@ -108,13 +109,13 @@ def write_pack(audit: Audit, sample: Draw | None, folder: Path, *, with_pages: b
     if sample is not None:
         drawn = draw_sample(audit, sample.seed, sample.size)
         _write(folder / "tables" / "sample.csv", write_csv(SAMPLE.columns.split(), drawn))
-    for case in audit.committed(audit.cases(labels.COMMITS)):
+    for case in audit.committed(audit.cases(index_keys.COMMITS)):
         if case.is_witnessed:
             # Two bundles of one version have one name, and ``verify`` goes by that.
             bundle = write_file(make_bundle(case, audit.store, audit.trees.prove))
             _write(folder / "bundles" / str(case.chain[-1].position) / bundle_name(case), [bundle.decode()])
     for mention in audit.store.mentions():
-        if mention.content is Content.EVIDENCE and mention.digest and audit.period.has(mention.at):
+        if mention.content is AttachmentKind.EVIDENCE and mention.digest and audit.period.has(mention.at):
             for digest, each in audit.attachments([mention.digest]).items():
                 # The name that the requester gave it is hostile, so it is no file's name.
                 (folder / "evidence").mkdir(exist_ok=True)
@@ -127,7 +128,9 @@ def write_pack(audit: Audit, sample: Draw | None, folder: Path, *, with_pages: b
     return summary
 
 
-def _write_records(audit: Audit, path: Path, total: int, pages: DrawnPages | None) -> Iterator[AuditRow]:
+def _write_records(
+    audit: AuditContext, path: Path, total: int, pages: PackPageWriter | None
+) -> Iterator[AuditRow]:
     """Yield the row of each release as its record is written, so that no record is made twice."""
     show = count_meter("Writing records")
     with _create(path) as file:
@@ -150,7 +153,7 @@ def _create(path: Path) -> TextIO:
     return path.open("x", encoding="utf-8", newline="")
 
 
-def find_defects(audit: Audit, folder: str) -> tuple[list[str], Summary]:
+def find_defects(audit: AuditContext, folder: str) -> tuple[list[str], AuditSummary]:
     """Return what is wrong with the pack from which this audit was replayed, and its true summary."""
     with reading(folder), TemporaryDirectory(prefix="quorumseal-") as scratch:
         true, given = Path(scratch), Path(folder)
@@ -158,7 +161,7 @@ def find_defects(audit: Audit, folder: str) -> tuple[list[str], Summary]:
         summary = write_pack(audit, manifest.sample, true, with_pages=bool(manifest.pages))
         if manifest.pages and not (true / PAGES).exists():
             reason = f"{as_word(folder)} has pages, which this installation cannot draw and so cannot check"
-            raise ExplainedError("pack.unknown", reason, "Install all of Quorumseal, with its pages.")
+            raise UserFacingError("pack.unknown", reason, "Install all of Quorumseal, with its pages.")
         expected = sorted(_list_files(true))
         known = set(expected)
         strange = islice((name for name in _list_files(given) if name not in known), _MAX_STRANGE_FILES)

@@ -7,26 +7,25 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Final
 
-from quorumseal.cli.files import read_bytes, replace_file
-from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.consumer.explanations import explaining
-from quorumseal.consumer.knowledge import Knowledge, add_status_beside, gather_knowledge
+from quorumseal.consumer.error_messages import explaining
+from quorumseal.consumer.trust_context import TrustContext, add_status_beside, gather_knowledge
 from quorumseal.consumer.verification import folder_of
 from quorumseal.consumer.verified_screen import revocations_line
+from quorumseal.errors import ExitCode, UserFacingError, require
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file
 from quorumseal.kernel.statements import Approval, Request
 from quorumseal.kernel.verifier import Bundle
 from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE
 from quorumseal.proofs.signatures.keys import Scheme
-from quorumseal.record.marks import Mark
-from quorumseal.refusal import require
+from quorumseal.record.severity import Severity
 from quorumseal.rules.images import images_in
-from quorumseal.rules.standing import open_whole_release
-from quorumseal.rules.terms import is_drill
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.rules.policy_settings import is_drill
+from quorumseal.rules.validity import open_whole_release
+from quorumseal.system.files import read_bytes, replace_file
+from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.words import names_text
+from quorumseal.terminal.untrusted_text import as_word
 from quorumseal_addons.exports.approval_files import bare_files, files_for_cosign
 from quorumseal_addons.images.approvals import SignedApproval, approvals_of
 
@@ -57,19 +56,19 @@ def run(arguments: Namespace) -> int:
     if arguments.json:
         rows = [{"signer": each.signer, "key": each.key.id, **commands[each.signer]} for each in approvals]
         print_json({"done": True, "approvals": rows, "warnings": known.warnings})
-        return Exit.DONE
+        return ExitCode.DONE
     screen = Screen(sys.stdout)
-    screen.say(Mark.PROVED, f"{as_word(folder)} has the approvals of {names_text(commands)}.")
+    screen.say(Severity.PROVED, f"{as_word(folder)} has the approvals of {names_text(commands)}.")
     for warning in (*known.warnings, "Other tools are content with one: they know no quorum, and no drill."):
-        screen.say(Mark.WARNING, warning)
+        screen.say(Severity.WARNING, warning)
     screen.say(*revocations_line(known, at=at))
     for name, own in commands.items():
         screen.command(f"Check {name}'s:", next(iter(own.values())))
-    return Exit.DONE
+    return ExitCode.DONE
 
 
 def _open(
-    path: str, known: Knowledge, *, allow_drill: bool, at: datetime
+    path: str, known: TrustContext, *, allow_drill: bool, at: datetime
 ) -> tuple[Ceremony, list[SignedApproval]]:
     """Refuse all but a release that stands: to other tools, an approval is for good."""
     with explaining(
@@ -81,7 +80,7 @@ def _open(
         require(allow_drill or not is_drill(ceremony.policy), "release.drill")
     if ceremony.until is not None:
         reason = "The approvals of a break-glass name no files, because it ends"
-        raise ExplainedError("release.provisional", reason, "Export those of its ratification.")
+        raise UserFacingError("release.provisional", reason, "Export those of its ratification.")
     return ceremony, approvals_of(ceremony, read_file(data, Bundle).entries)
 
 
@@ -90,7 +89,7 @@ def _write(folder: str, approvals: list[SignedApproval]) -> None:
         Path(folder).mkdir()  # new, so that it never has those of two releases
     except OSError as error:
         reason = f"{as_word(folder)} cannot be made: {error.strerror}"
-        raise ExplainedError("usage.file", reason, "Name a folder that is not there yet.") from None
+        raise UserFacingError("usage.file", reason, "Name a folder that is not there yet.") from None
     for files in (files_for_cosign(approvals), *map(bare_files, approvals)):
         for name, data in files.items():
             replace_file(str(Path(folder, name)), data)

@@ -3,10 +3,10 @@
 
 from typing import Final
 
-from quorumseal_addons.exports.demand import Demand, commented
+from quorumseal_addons.exports.requirements import SignatureRequirement, commented
 
 
-def write_cosign_script(demand: Demand) -> str:
+def write_cosign_script(demand: SignatureRequirement) -> str:
     """Return a shell script that asks cosign about each key, and counts people.
 
     All of it is one group of commands, so a shell refuses a script that was cut off.

@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from textwrap import indent
 from typing import Final
 
-from quorumseal_addons.exports.demand import Demand, commented
+from quorumseal_addons.exports.requirements import SignatureRequirement, commented
 from quorumseal_addons.images.reference import read_reference
 
 _COUNTED_TOGETHER: Final = ("- ceremonies: approvals of one image in several of them count together.",)
@@ -13,7 +13,7 @@ _DOCKER_HUB: Final = {"docker.io": "index.docker.io"}
 """Its name in the library by which Kyverno reads references."""
 
 
-def write_kyverno_policy(demand: Demand, images: Sequence[str]) -> str:
+def write_kyverno_policy(demand: SignatureRequirement, images: Sequence[str]) -> str:
     """Return a policy for all images in some repositories."""
     within = "" if demand.by_release_key else "notes."
     keys = {

@@ -5,13 +5,17 @@ from collections.abc import Sequence
 from typing import Final
 
 from quorumseal.proofs.signatures.encodings import encode_base64
-from quorumseal_addons.exports.demand import Demand, commented
+from quorumseal_addons.exports.requirements import SignatureRequirement, commented
 
 _NO_PRODUCT: Final = "- for which of its products the release key signed."
 
 
 def write_openshift_policy(
-    demand: Demand, images: Sequence[str], *, any_tag: bool = False, mirror_of: str | None = None
+    demand: SignatureRequirement,
+    images: Sequence[str],
+    *,
+    any_tag: bool = False,
+    mirror_of: str | None = None,
 ) -> str:
     """Return a policy for each repository. OpenShift makes of them what podman reads, on every node."""
     return commented((*demand.remarks, _NO_PRODUCT)) + "---\n".join(

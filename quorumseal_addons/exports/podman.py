@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from quorumseal.proofs.signatures.encodings import encode_base64
-from quorumseal_addons.exports.demand import Demand
+from quorumseal_addons.exports.requirements import SignatureRequirement
 
 PODMAN_REMARKS: Final = (
     "It refuses all other images: add those that you trust.",
@@ -15,7 +15,11 @@ PODMAN_REMARKS: Final = (
 
 
 def write_podman_policy(
-    demand: Demand, images: Sequence[str], *, any_tag: bool = False, mirror_of: str | None = None
+    demand: SignatureRequirement,
+    images: Sequence[str],
+    *,
+    any_tag: bool = False,
+    mirror_of: str | None = None,
 ) -> str:
     """Return a policy that accepts signed images of some repositories, and nothing else.
 

@@ -7,24 +7,23 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final, NoReturn
 
-from quorumseal.cli.files import replace_file
+from quorumseal.addon_api.host import add_host_options, open_host
 from quorumseal.cli.options import read_name
-from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.consumer.explanations import explaining
-from quorumseal.consumer.knowledge import gather_knowledge
+from quorumseal.consumer.error_messages import explaining
+from quorumseal.consumer.trust_context import gather_knowledge
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, require
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.status import check_fresh
 from quorumseal.proofs.strict_json.values import instant_text
-from quorumseal.record.marks import Mark
-from quorumseal.refusal import Refusal, require
-from quorumseal.seams.host import add_host_options, open_host
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.record.severity import Severity
+from quorumseal.system.files import replace_file
 from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.untrusted_text import as_word
 from quorumseal_addons.exports.cosign import write_cosign_script
-from quorumseal_addons.exports.demand import Demand, make_demand
 from quorumseal_addons.exports.kyverno import write_kyverno_policy
 from quorumseal_addons.exports.openshift import write_openshift_policy
 from quorumseal_addons.exports.podman import PODMAN_REMARKS, write_podman_policy
+from quorumseal_addons.exports.requirements import SignatureRequirement, make_demand
 from quorumseal_addons.images.reference import read_reference
 
 ABOUT: Final = """\
@@ -74,15 +73,15 @@ def run(arguments: Namespace) -> int:
         print_json({"done": True, "file": arguments.to, "policy": policy.digest, "renew": renew})
     else:
         _draw(demand, tool, arguments.to)
-    return Exit.DONE
+    return ExitCode.DONE
 
 
-def _draw(demand: Demand, tool: str, path: str) -> None:
+def _draw(demand: SignatureRequirement, tool: str, path: str) -> None:
     screen, what = Screen(sys.stdout), "release key" if demand.by_release_key else "quorum"
-    screen.say(Mark.PROVED, f"With {as_word(path)}, {tool} demands the {what} of {demand.product}.")
-    screen.say(Mark.UNKNOWN, "It knows no versions, and hears of no revocation.")
+    screen.say(Severity.PROVED, f"With {as_word(path)}, {tool} demands the {what} of {demand.product}.")
+    screen.say(Severity.UNKNOWN, "It knows no versions, and hears of no revocation.")
     for remark in PODMAN_REMARKS if tool == "podman" else ():  # JSON has no comments
-        screen.say(Mark.FACT, remark)
+        screen.say(Severity.FACT, remark)
     screen.add("Export it again after each change of the policy.")
 
 
@@ -105,11 +104,11 @@ def _read_policy(arguments: Namespace) -> tuple[str, Policy, frozenset[str]]:
     known, at = gather_knowledge(arguments.trust, arguments.status, offline=False), datetime.now(UTC)
     with explaining(organisation=known.trust.organisation, document=arguments.status or "status", now=at):
         if known.status is None:
-            raise Refusal("status.missing")
+            raise QuorumsealError("status.missing")
         check_fresh(known.status, known.trust, at=at)  # an old policy would count people who have left
         require(known.trust.oldest_policy in (None, *known.status.policy.lineage), "policy.too_old")
     return known.trust.organisation, known.status.policy, frozenset()
 
 
 def _refuse(reason: str) -> NoReturn:
-    raise ExplainedError("usage.arguments", reason, "quorumseal export policy --help has examples.")
+    raise UserFacingError("usage.arguments", reason, "quorumseal export policy --help has examples.")

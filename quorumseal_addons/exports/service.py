@@ -3,20 +3,20 @@
 
 import threading
 
-from quorumseal.cli.settings import reading_settings
-from quorumseal.rules.cases import Case
-from quorumseal.seams.outlets import OutletHost
-from quorumseal.seams.releases import publish_beside
+from quorumseal.addon_api.log_subscribers import SubscriberHost
+from quorumseal.addon_api.release_exporters import publish_beside
+from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.system.settings import reading_settings
 
 
-def serve(host: OutletHost, stop: threading.Event) -> None:
+def serve(host: SubscriberHost, stop: threading.Event) -> None:
     with reading_settings(host.settings_file, "exports") as fields:
         is_wanted = "approvals" in fields and fields.flag("approvals")
     if is_wanted:
         publish_beside(host, "approvals", _make_files, stop)
 
 
-def _make_files(case: Case) -> dict[str, bytes]:
+def _make_files(case: CeremonyState) -> dict[str, bytes]:
     from quorumseal_addons.exports.approval_files import files_for_cosign
     from quorumseal_addons.images.approvals import approvals_of
 

@@ -3,6 +3,7 @@
 
 from collections.abc import Iterable
 
+from quorumseal.frozen import Frozen
 from quorumseal.kernel.ceremony import Ceremony
 from quorumseal.kernel.entries import Entry, read_body
 from quorumseal.kernel.signers import load_key
@@ -10,10 +11,9 @@ from quorumseal.kernel.statements import Approval, Rejection
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.signatures.sigstore import sigstore_bundle
-from quorumseal.value import Value
 
 
-class SignedApproval(Value):
+class SignedApproval(Frozen):
     """One person's yes, as they signed it."""
 
     signer: str

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from quorumseal.artifacts.image_parser import MANIFESTS, Descriptor, Image, Platform, read_image, refuse_image
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.rules.images import IMAGE_SCHEME, RequestedImage
-from quorumseal.terminal.words import count_text, size_text
-from quorumseal_addons.images.reference import Reference
+from quorumseal.terminal.formatting import count_text, size_text
+from quorumseal_addons.images.reference import ImageReference
 from quorumseal_addons.images.registry import Repository
 
 
@@ -26,7 +26,7 @@ def inspect_image(repository: Repository, wanted: str) -> Image:
     return read_image(document.data, document.media_type, fetch)
 
 
-def requested_image(reference: Reference, image: Image, name: str = "") -> RequestedImage:
+def requested_image(reference: ImageReference, image: Image, name: str = "") -> RequestedImage:
     """Return an image as a request lists it, called by its path or ``name``; cosign shows the first name."""
     name = name or reference.repository
     named = {name: image.digest}

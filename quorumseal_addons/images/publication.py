@@ -13,27 +13,26 @@ from functools import partial
 from threading import Lock
 from typing import Final
 
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.addon_api.log_subscribers import SubscriberHost
+from quorumseal.addon_api.release_exporters import ReleaseExporter
+from quorumseal.errors import BadSignatureError, UserFacingError, quoted
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.kernel.statements import Approval
 from quorumseal.proofs.signatures.sigstore import BUNDLE
 from quorumseal.proofs.strict_json.document import canonical_json
-from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import Digest, JsonObject
-from quorumseal.refusal import BadSignatureError, quoted
-from quorumseal.rules.cases import Case
+from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.images import IMAGE_SCHEME, RequestedImage, digest_text, images_in
 from quorumseal.rules.state import LogState
-from quorumseal.seams.outlets import OutletHost
-from quorumseal.seams.releases import ReleaseOutlet
 from quorumseal_addons.images.approvals import approvals_of
-from quorumseal_addons.images.attachments import (
+from quorumseal_addons.images.reference import find_reference, read_reference
+from quorumseal_addons.images.referrers import (
     add_signature,
     push_attachment,
     remove_attachments,
     remove_signatures,
 )
-from quorumseal_addons.images.reference import find_reference, read_reference
 from quorumseal_addons.images.registry import Allowlist, Repository
 from quorumseal_addons.images.verification import BUNDLE_TYPE
 
@@ -72,15 +71,17 @@ class _SignedImage(JsonObject):
 def _read_prefix(written: str) -> str:
     try:
         return read_reference(f"{written}/a").place.removesuffix("a")
-    except ExplainedError:
+    except UserFacingError:
         reason = f"{quoted(written)} under [images] names no registry"
-        raise ExplainedError("usage.settings", reason, "Write HOST or HOST/PATH, without https://.") from None
+        raise UserFacingError(
+            "usage.settings", reason, "Write HOST or HOST/PATH, without https://."
+        ) from None
 
 
-class Registries:
+class RegistryExporter:
     """The repositories that begin with some prefixes, such as ``registry.acme.example/team``."""
 
-    def __init__(self, host: OutletHost, prefixes: Sequence[str]) -> None:
+    def __init__(self, host: SubscriberHost, prefixes: Sequence[str]) -> None:
         self._host = host
         self._prefixes = tuple(map(_read_prefix, prefixes))
         self._allowlist = Allowlist(
@@ -92,15 +93,15 @@ class Registries:
         self._writing = Lock()  # a registry without the referrers API loses entries if two write at once
         self._awaited: set[str] = set()
 
-    def outlets(self) -> tuple[ReleaseOutlet, ReleaseOutlet]:
+    def outlets(self) -> tuple[ReleaseExporter, ReleaseExporter]:
         return (
-            ReleaseOutlet(
+            ReleaseExporter(
                 self._host,
                 "images",
                 publish=self._attach_approvals,
                 withdraw=partial(self._withdraw, _APPROVALS),
             ),
-            ReleaseOutlet(
+            ReleaseExporter(
                 self._host,
                 "image-signatures",
                 publish=self._attach_signatures,
@@ -109,13 +110,13 @@ class Registries:
             ),
         )
 
-    def _images_here(self, case: Case) -> Iterator[tuple[RequestedImage, Repository]]:
+    def _images_here(self, case: CeremonyState) -> Iterator[tuple[RequestedImage, Repository]]:
         """The requester chose the addresses, so the login is used only where the settings say."""
         for image in images_in(case.request.artifacts):
             if (reference := find_reference(image)) and f"{reference.place}/".startswith(self._prefixes):
                 yield image, Repository(reference, allowlist=self._allowlist, push=True)
 
-    def _attach_approvals(self, case: Case) -> None:
+    def _attach_approvals(self, case: CeremonyState) -> None:
         mark = {_APPROVALS: case.request.digest}
         with self._writing:
             for image, repository in self._images_here(case):
@@ -131,7 +132,7 @@ class Registries:
                             repository, image.digest, _ENVELOPE, envelope, _ATTESTATION | mark, suffix="att"
                         )
 
-    def _attach_signatures(self, case: Case) -> None:
+    def _attach_signatures(self, case: CeremonyState) -> None:
         with self._host.log() as (state, _):
             keys = _release_keys(state, case)
         if not keys or not any(self._images_here(case)):
@@ -145,22 +146,24 @@ class Registries:
                     annotations = mark | {_SIGNATURE: each.signature}
                     add_signature(repository, each.digest, _SIMPLE, each.payload.encode(), annotations)
 
-    def _wait_for_signatures(self, case: Case, keys: Sequence[Key]) -> dict[str, _SignedImage]:
+    def _wait_for_signatures(self, case: CeremonyState, keys: Sequence[Key]) -> dict[str, _SignedImage]:
         """A key at hand signs within moments.  What a dropped key signed may still lie there."""
         end = time.monotonic() + (0 if case.request.digest in self._awaited else MAX_SIGNATURE_WAIT_SECONDS)
         self._awaited.add(case.request.digest)
         while True:
             data = dict(self._host.published(case.request.digest).beside).get(_SIGNED_IMAGES)
-            signed = [*map(_SignedImage.read, Fields(json.loads(data)).objects("images"))] if data else []
+            signed = (
+                [*map(_SignedImage.read, FieldReader(json.loads(data)).objects("images"))] if data else []
+            )
             if signed and any(map(signed[0].signatures[0].is_by, keys)):
                 self._awaited.discard(case.request.digest)
                 return {each.uri: each for each in signed}
             if time.monotonic() >= end:
                 reason = "the release key has not signed it yet"
-                raise ExplainedError("image.unsigned", reason, "Once it has, its signatures are attached.")
+                raise UserFacingError("image.unsigned", reason, "Once it has, its signatures are attached.")
             time.sleep(0.1)
 
-    def _withdraw(self, outlet: str, case: Case) -> None:
+    def _withdraw(self, outlet: str, case: CeremonyState) -> None:
         """A registry that deletes nothing, or is away, must not keep anything else from being withdrawn."""
         mark, failures = {outlet: case.request.digest}, []
         with self._writing:
@@ -173,11 +176,11 @@ class Registries:
                 for step in steps:
                     try:
                         step(mark)
-                    except ExplainedError as failure:
+                    except UserFacingError as failure:
                         failures.append(failure)
         if failures:
             raise failures[0]
 
 
-def _release_keys(state: LogState, case: Case) -> list[Key]:
+def _release_keys(state: LogState, case: CeremonyState) -> list[Key]:
     return [each.key for each in state.policy.release_keys if case.request.product in each.products]

@@ -5,9 +5,9 @@ import re
 from typing import Final
 
 from quorumseal.artifacts.image_errors import ImageError
-from quorumseal.refusal import quoted
+from quorumseal.errors import quoted
+from quorumseal.frozen import Frozen
 from quorumseal.rules.images import IMAGE_SCHEME, RequestedImage
-from quorumseal.value import Value
 
 _PART: Final = r"[a-z0-9]+(?:(?:\.|__?|-+)[a-z0-9]+)*"
 _REFERENCE: Final = re.compile(
@@ -19,7 +19,7 @@ _MAX_NAME_CHARS: Final = 255
 _HUB: Final = "docker.io"
 
 
-class Reference(Value):
+class ImageReference(Frozen):
     """An image's registry, repository, and tag or digest."""
 
     host: str
@@ -46,7 +46,7 @@ class Reference(Value):
         return self.digest or self.tag or "latest"
 
 
-def read_reference(text: str) -> Reference:
+def read_reference(text: str) -> ImageReference:
     """Read what people write after ``docker pull``."""
     found = _REFERENCE.fullmatch(text) if len(text) <= _MAX_NAME_CHARS else None
     if found is None:
@@ -54,10 +54,12 @@ def read_reference(text: str) -> Reference:
     host, repository = (found["host"] or "") + (found["port"] or ""), found["repository"]
     if not host:
         host, repository = _HUB, repository if "/" in repository else f"library/{repository}"
-    return Reference(host=host, repository=repository, tag=found["tag"] or "", digest=found["digest"] or "")
+    return ImageReference(
+        host=host, repository=repository, tag=found["tag"] or "", digest=found["digest"] or ""
+    )
 
 
-def find_reference(image: RequestedImage) -> Reference | None:
+def find_reference(image: RequestedImage) -> ImageReference | None:
     """Return None for a ``uri`` that no agent writes: the requester chose it."""
     try:
         reference = read_reference(image.address)

@@ -21,21 +21,21 @@ from quorumseal.artifacts.image_parser import (
     read_manifest,
     read_object,
 )
-from quorumseal.cli.http_client import (
+from quorumseal.frozen import Frozen, replace
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.images import IMAGE_SCHEME
+from quorumseal.system.http_client import (
     REDIRECTS,
-    HttpAddress,
-    HttpAnswer,
     HttpClient,
-    NoAnswerError,
+    HttpRequestError,
+    HttpResponse,
+    HttpUrl,
     read_http_address,
     share_time,
 )
-from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.images import IMAGE_SCHEME
-from quorumseal.value import Value, replace
-from quorumseal_addons.images.addresses import is_forbidden, is_own_address
-from quorumseal_addons.images.login import Login, find_login
-from quorumseal_addons.images.reference import Reference
+from quorumseal_addons.images.credentials import RegistryCredentials, find_login
+from quorumseal_addons.images.reference import ImageReference
+from quorumseal_addons.images.ssrf_guard import is_forbidden, is_own_address
 
 _TYPES: Final = ", ".join((*MANIFESTS, *INDEXES))
 MAX_REGISTRY_SECONDS: Final = 60.0
@@ -54,7 +54,7 @@ MAX_LIST_BYTES: Final = 16 << 20
 """For the list of attachments: one with the longest annotations that a registry accepts hides no other."""
 
 
-class FetchedManifest(Value):
+class FetchedManifest(Frozen):
     """A manifest or an index, byte for byte."""
 
     data: bytes
@@ -68,7 +68,7 @@ class FetchedManifest(Value):
         return read_manifest(self.data, self.media_type)
 
 
-class Allowlist(Value):
+class Allowlist(Frozen):
     """The addresses that the owner of this machine allows requests to lead to.
 
     A requester chooses the address of an image. Without this list, they could make other people's machines
@@ -96,11 +96,11 @@ class Repository:
 
     def __init__(
         self,
-        reference: Reference,
+        reference: ImageReference,
         *,
         allowlist: Allowlist | None,
         push: bool = False,
-        login: Callable[[str], Login | None] = find_login,
+        login: Callable[[str], RegistryCredentials | None] = find_login,
         seconds: float = MAX_REGISTRY_SECONDS,
     ) -> None:
         url = f"{IMAGE_SCHEME}{reference.place}"
@@ -171,7 +171,7 @@ class Repository:
         self._check_status(put, _CREATED)
         return digest
 
-    def push_manifest(self, wanted: str, document: FetchedManifest) -> HttpAnswer:
+    def push_manifest(self, wanted: str, document: FetchedManifest) -> HttpResponse:
         put = self._call("PUT", f"manifests/{wanted}", {"Content-Type": document.media_type}, document.data)
         return self._check_status(put, _CREATED)
 
@@ -218,7 +218,7 @@ class Repository:
         *,
         most_bytes: int = MAX_MANIFEST_BYTES,
         write: Callable[[bytes], object] | None = None,
-    ) -> HttpAnswer:
+    ) -> HttpResponse:
         """Call the registry, and log in if it asks for it; ``write`` gets the body of a good answer."""
         url = self._join(self._base, place)
         answer = self._follow_redirects(method, url, headers or {}, body, most_bytes, write)
@@ -237,7 +237,7 @@ class Repository:
         body: bytes | None,
         most_bytes: int,
         write: Callable[[bytes], object] | None,
-    ) -> HttpAnswer:
+    ) -> HttpResponse:
         """Call, and follow redirects.  Only the registry itself gets the login."""
         for _ in range(_MAX_REDIRECTS):
             address = self._address(url)
@@ -257,12 +257,12 @@ class Repository:
     def _send(
         self,
         method: str,
-        address: HttpAddress,
+        address: HttpUrl,
         headers: Mapping[str, str],
         body: bytes | None,
         most_bytes: int = MAX_MANIFEST_BYTES,
         write: Callable[[bytes], object] | None = None,
-    ) -> HttpAnswer:
+    ) -> HttpResponse:
         client = replace(self._client(), check_address=partial(self._check_address, address))
         try:
             if write is None:
@@ -276,10 +276,10 @@ class Repository:
                 for piece in pieces if answer.status == _OK else ():
                     most_bytes -= len(piece)
                     if most_bytes < 0:
-                        raise NoAnswerError("it sends more bytes than the image says")
+                        raise HttpRequestError("it sends more bytes than the image says")
                     write(piece)
             return answer
-        except NoAnswerError as reason:
+        except HttpRequestError as reason:
             raise ImageError(
                 "image.unreachable", f"{address.host} does not answer as a registry: {reason}"
             ) from None
@@ -290,7 +290,7 @@ class Repository:
         except ValueError:
             raise ImageError("image.unreachable", f"{self.host} leads to no address") from None
 
-    def _address(self, url: str) -> HttpAddress:
+    def _address(self, url: str) -> HttpUrl:
         try:
             address = read_http_address(quote(url, safe="%/:=&?~#+!$,;'@()*[]"))
         except ValueError as reason:
@@ -299,17 +299,17 @@ class Repository:
             raise ImageError("image.unreachable", f"{self.host} leads to {address.host}, which is not https")
         return address
 
-    def _is_own(self, address: HttpAddress) -> bool:
+    def _is_own(self, address: HttpUrl) -> bool:
         own = self._address(self._base)
         return (address.secure, address.host, address.port) == (own.secure, own.host, own.port)
 
-    def _check_address(self, server: HttpAddress, ip: str) -> None:
+    def _check_address(self, server: HttpUrl, ip: str) -> None:
         """Refuse an IP address of the registry, or of a server to which the registry has referred us.
 
         This machine's own and link-local addresses are refused unless the registry is called ``localhost``.
         """
         if is_forbidden(ip) and not (self._local and is_own_address(ip)):
-            raise NoAnswerError(f"its name means {ip}, which is this machine or its own link")
+            raise HttpRequestError(f"its name means {ip}, which is this machine or its own link")
         if self._allowlist is None or self._is_own(server) or is_public_address(ip):
             return
         origin = f"{'https' if server.secure else 'http'}://{server.authority}"
@@ -354,7 +354,7 @@ class Repository:
             raise self._login_refused()
         return f"Bearer {token}"
 
-    def _check_status(self, answer: HttpAnswer, status: int) -> HttpAnswer:
+    def _check_status(self, answer: HttpResponse, status: int) -> HttpResponse:
         if answer.status in (_UNAUTHORISED, _FORBIDDEN):
             raise self._login_refused()
         if answer.status != status:

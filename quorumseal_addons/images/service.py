@@ -3,17 +3,17 @@
 
 import threading
 
-from quorumseal.cli.settings import reading_settings
-from quorumseal.seams.outlets import OutletHost
+from quorumseal.addon_api.log_subscribers import SubscriberHost
+from quorumseal.system.settings import reading_settings
 
 
-def serve(host: OutletHost, stop: threading.Event) -> None:
+def serve(host: SubscriberHost, stop: threading.Event) -> None:
     with reading_settings(host.settings_file, "images") as fields:
         prefixes = fields.texts("registries") if "registries" in fields else []
     if prefixes:
-        from quorumseal_addons.images.publication import Registries
+        from quorumseal_addons.images.publication import RegistryExporter
 
-        approvals, signatures = Registries(host, prefixes).outlets()
+        approvals, signatures = RegistryExporter(host, prefixes).outlets()
         second = threading.Thread(target=signatures.follow, args=(stop,), daemon=True)
         second.start()
         approvals.follow(stop)

@@ -6,21 +6,20 @@ from collections.abc import Iterable
 from typing import Final
 
 from quorumseal.artifacts.image_errors import ImageError
-from quorumseal.cli.files import read_bytes
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.consumer.bundles import check_bundle_name
-from quorumseal.consumer.explanations import explaining
-from quorumseal.consumer.knowledge import Knowledge
-from quorumseal.consumer.verification import Demands, Verified, wanted_text
+from quorumseal.consumer.bundle_discovery import check_bundle_name
+from quorumseal.consumer.error_messages import explaining
+from quorumseal.consumer.trust_context import TrustContext
+from quorumseal.consumer.verification import VerificationResult, VerifyOptions, wanted_text
+from quorumseal.errors import QuorumsealError, UserFacingError, require
+from quorumseal.frozen import replace
+from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Subject
-from quorumseal.kernel.files import File
 from quorumseal.kernel.statements import Request
-from quorumseal.kernel.verifier import Question, check_not_revoked, verify
-from quorumseal.refusal import Refusal, require
+from quorumseal.kernel.verifier import VerificationInput, check_not_revoked, verify
 from quorumseal.rules.images import RequestedImage, digest_text, images_in
-from quorumseal.value import replace
-from quorumseal_addons.images.attachments import fetch_attachments
-from quorumseal_addons.images.reference import Reference, find_reference, read_reference
+from quorumseal.system.files import read_bytes
+from quorumseal_addons.images.reference import ImageReference, find_reference, read_reference
+from quorumseal_addons.images.referrers import fetch_attachments
 from quorumseal_addons.images.registry import Repository
 
 BUNDLE_TYPE: Final = "application/vnd.quorumseal.bundle.v1+json"
@@ -29,7 +28,7 @@ MAX_VERIFICATION_SECONDS: Final = 20.0
 _IN_REGISTRY: Final = "the bundle in the registry"
 
 
-def judge_image(address: str, known: Knowledge, demands: Demands) -> Verified:
+def judge_image(address: str, known: TrustContext, demands: VerifyOptions) -> VerificationResult:
     """Each person who may push can attach anything, so each bundle is judged alone."""
     reference = read_reference(address)
     repository = Repository(reference, allowlist=None, seconds=MAX_VERIFICATION_SECONDS)
@@ -38,7 +37,7 @@ def judge_image(address: str, known: Knowledge, demands: Demands) -> Verified:
     if demands.bundle is not None:
         with explaining(organisation=known.trust.organisation, document=demands.bundle):
             bundles = [read_bytes(demands.bundle, MAX_DOCUMENT_BYTES)]
-    refusal: ExplainedError = ImageError(
+    refusal: UserFacingError = ImageError(
         "bundle.missing",
         "its registry has no bundle for it",
         "It may never have been released, or was revoked. If you have its bundle, name it with --bundle.",
@@ -46,15 +45,17 @@ def judge_image(address: str, known: Knowledge, demands: Demands) -> Verified:
     for data in bundles:
         try:
             return _judge_by(data, address, digest, known, demands)
-        except ExplainedError as refused:
+        except UserFacingError as refused:
             # Rubbish beside a bundle must not hide that its release is revoked.
             refusal = refusal if refusal.code.startswith("release.") else refused
     raise refusal
 
 
-def _judge_by(data: bytes, address: str, digest: str, known: Knowledge, demands: Demands) -> Verified:
+def _judge_by(
+    data: bytes, address: str, digest: str, known: TrustContext, demands: VerifyOptions
+) -> VerificationResult:
     at, source = demands.at, demands.bundle or _IN_REGISTRY
-    question = Question(
+    question = VerificationInput(
         files=(),
         needs_files=False,
         product=demands.product,
@@ -77,8 +78,8 @@ def _judge_by(data: bytes, address: str, digest: str, known: Knowledge, demands:
             check_not_revoked(request, {each.digest.sha256 for each in image.subjects}, known.status, at)
         if demands.bundle is not None and not demands.renamed:
             check_bundle_name(demands.bundle, request)
-        verified = Verified(
-            files=(File(path=address, sha256=artifact.digest.sha256),),
+        verified = VerificationResult(
+            files=(ArtifactFile(path=address, sha256=artifact.digest.sha256),),
             bundle=source,
             release=replace(release, artifacts=(artifact,)),
             known=known,
@@ -89,7 +90,7 @@ def _judge_by(data: bytes, address: str, digest: str, known: Knowledge, demands:
 
 
 def _match(
-    request: Request, asked: Reference, digest: str, *, renamed: bool
+    request: Request, asked: ImageReference, digest: str, *, renamed: bool
 ) -> tuple[RequestedImage, Subject]:
     """Names count as those of files do: one image must not pass for another, nor an old one for a new one."""
     release = f"{request.product} {request.version}"
@@ -104,14 +105,14 @@ def _match(
             is_honest = is_called and _is_honest(asked.tag, approved.tag, request.version)
             require(renamed or is_honest, "artifact.renamed", release=release, name=image.address)
             return image, artifact
-    raise Refusal("artifact.other", release=release)
+    raise QuorumsealError("artifact.other", release=release)
 
 
-def _last_part(reference: Reference) -> str:
+def _last_part(reference: ImageReference) -> str:
     return reference.repository.rpartition("/")[2]
 
 
-def _likeness(asked: Reference, approved: Reference) -> tuple[bool, int, bool]:
+def _likeness(asked: ImageReference, approved: ImageReference) -> tuple[bool, int, bool]:
     """As in rule A, the longest end counts: a mirror has a prefix of its own."""
     is_end = f"/{asked.repository}".endswith(f"/{approved.repository}")
     return asked.place == approved.place, len(approved.repository) * is_end, asked.tag == approved.tag

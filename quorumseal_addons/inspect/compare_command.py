@@ -11,18 +11,18 @@ from pathlib import Path
 from typing import Final
 
 from quorumseal.cli.options import add_diff_options
-from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.frozen import plain
 from quorumseal.record.findings import Finding
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.foreign_text import as_name, as_word
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.layout import look_of
 from quorumseal.terminal.screen import Screen, print_json
-from quorumseal.terminal.words import count_text
-from quorumseal.value import plain
-from quorumseal_addons.inspect.confinement import list_sandbox_findings
-from quorumseal_addons.inspect.contents.reader import compare_inventories, read_inventory
+from quorumseal.terminal.untrusted_text import as_name, as_word
+from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventories, read_inventory
 from quorumseal_addons.inspect.contents.source_files import read_source_files
 from quorumseal_addons.inspect.findings_screen import draw_unsigned_findings
+from quorumseal_addons.inspect.sandbox import list_sandbox_findings
 
 ABOUT: Final = """\
 Show what is new in an artifact since the release before, the worst first. It
@@ -51,7 +51,7 @@ def run(arguments: Namespace) -> int:
     if images and (images != names or arguments.repository or wants_diff):
         reason = "An image in a registry is compared only with another one there, and not line by line"
         command = "skopeo copy docker://IMAGE docker-archive:FILE"
-        raise ExplainedError("usage.arguments", reason, "Save it as a file:", command=command)
+        raise UserFacingError("usage.arguments", reason, "Save it as a file:", command=command)
     if wants_diff:
         return _show_change(names, arguments, until)
     findings = _compare_images(names, until) if images else _compare_files(names, arguments.repository, until)
@@ -66,7 +66,7 @@ def run(arguments: Namespace) -> int:
         screen.command("See every name:", _again(arguments, "--json"))
         if not images:
             screen.command("Read the change:", _again(arguments, "--diff"))
-    return Exit.REFUSED if warnings else Exit.DONE
+    return ExitCode.REFUSED if warnings else ExitCode.DONE
 
 
 def _again(arguments: Namespace, option: str) -> str:
@@ -74,25 +74,25 @@ def _again(arguments: Namespace, option: str) -> str:
 
 
 def _show_change(paths: Sequence[str], arguments: Namespace, until: float) -> int:
-    from quorumseal.seams.diffs import DiffForm, show_diff
+    from quorumseal.addon_api.diffs import DiffFormat, show_diff
     from quorumseal_addons.inspect.diff.packages import read_files
     from quorumseal_addons.inspect.diff.screen import draw_in_form
 
     change = read_files(
         paths, read_source_files(arguments.repository) if arguments.repository else None, until=until
     )
-    form = DiffForm.asked(as_page=arguments.html, as_json=arguments.json)
+    form = DiffFormat.asked(as_page=arguments.html, as_json=arguments.json)
     stream = sys.stderr if arguments.json else sys.stdout
-    if form is DiffForm.PAGE:
+    if form is DiffFormat.PAGE:
         Screen(stream).say(*_describe(change.warnings, as_name(Path(paths[-1]).name)))
     shown = show_diff(draw_in_form(change, form, look_of(stream, os.environ)), form, stream)
     if arguments.json:
         print_json(
             {"needs_explanation": bool(change.warnings), "findings": plain(change.findings), "diff": shown}
         )
-    elif form is DiffForm.SCREEN:
+    elif form is DiffFormat.SCREEN:
         Screen(stream).command("In a browser:", _again(arguments, "--html"))
-    return Exit.REFUSED if change.warnings else Exit.DONE
+    return ExitCode.REFUSED if change.warnings else ExitCode.DONE
 
 
 def _is_image(name: str) -> bool:
@@ -102,11 +102,11 @@ def _is_image(name: str) -> bool:
 
 def _compare_images(names: Sequence[str], until: float) -> list[Finding]:
     from quorumseal_addons.images.reference import read_reference
-    from quorumseal_addons.inspect.contents.memory import InventoryMemory
+    from quorumseal_addons.inspect.contents.inventory_cache import InventoryCache
     from quorumseal_addons.inspect.contents.registry_images import ImageReader, find_image_changes, open_image
 
     *before, new = (open_image(read_reference(name), None, until) for name in names)
-    return find_image_changes(before[0] if before else None, new, ImageReader(InventoryMemory(), until))
+    return find_image_changes(before[0] if before else None, new, ImageReader(InventoryCache(), until))
 
 
 def _compare_files(paths: Sequence[str], source: str | None, until: float) -> list[Finding]:
@@ -118,7 +118,7 @@ def _compare_files(paths: Sequence[str], source: str | None, until: float) -> li
     return compare_inventories(before[0] if before else None, new, until=until, source=files)
 
 
-def _describe(warnings: Sequence[Finding], name: str) -> tuple[Mark, str]:
+def _describe(warnings: Sequence[Finding], name: str) -> tuple[Severity, str]:
     if not warnings:
-        return Mark.UNKNOWN, _NOT_CLEARED
+        return Severity.UNKNOWN, _NOT_CLEARED
     return warnings[0].mark, f"{count_text(len(warnings), 'warning')} about {name}"

@@ -6,31 +6,33 @@ from collections.abc import Iterable
 from typing import Final
 from unicodedata import normalize
 
+from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.values import check_name
 from quorumseal.record.findings import MAX_FINDING_CHARS, MAX_QUOTES, Finding
-from quorumseal.record.marks import Mark
-from quorumseal.value import replace
+from quorumseal.record.severity import Severity
 
-NOT_JUDGED: Final = Finding(code="not-judged", mark=Mark.UNKNOWN, says="No program judged what the code does")
+NOT_JUDGED: Final = Finding(
+    code="not-judged", mark=Severity.UNKNOWN, says="No program judged what the code does"
+)
 """The calmest verdict.  There is no all-clear: a requester can try until no sign is left."""
 _MAX_TEXT_CHARS: Final = 2_000
 _ROOM_FOR_COUNTS: Final = 40
 
 
 def alarm(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
-    return Finding(code=code, mark=Mark.ALARM, says=says, quotes=tuple(quotes))
+    return Finding(code=code, mark=Severity.ALARM, says=says, quotes=tuple(quotes))
 
 
 def warning(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
-    return Finding(code=code, mark=Mark.WARNING, says=says, quotes=tuple(quotes))
+    return Finding(code=code, mark=Severity.WARNING, says=says, quotes=tuple(quotes))
 
 
 def claim(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
-    return Finding(code=code, mark=Mark.CLAIM, says=says, quotes=tuple(quotes))
+    return Finding(code=code, mark=Severity.CLAIM, says=says, quotes=tuple(quotes))
 
 
 def fact(code: str, says: str, quotes: Iterable[str] = ()) -> Finding:
-    return Finding(code=code, mark=Mark.FACT, says=says, quotes=tuple(quotes))
+    return Finding(code=code, mark=Severity.FACT, says=says, quotes=tuple(quotes))
 
 
 def place_finding(finding: Finding, where: str) -> Finding:
@@ -72,12 +74,14 @@ def read_answer(answer: bytes) -> tuple[list[Finding], dict[str, list[str]]]:
     try:
         rows, lists = json.loads(answer)
         findings = [
-            Finding(code=check_name(code), mark=Mark(mark), says=str(says), quotes=tuple(map(str, quotes)))
+            Finding(
+                code=check_name(code), mark=Severity(mark), says=str(says), quotes=tuple(map(str, quotes))
+            )
             for code, mark, says, *quotes in rows
         ]
         texts = {name: [str(each) for each in listed] for name, listed in lists.items()}
     except Exception as error:
         raise ValueError("the answer is damaged") from error
-    if any(each.mark in (Mark.PROVED, Mark.WAITING) for each in findings):
+    if any(each.mark in (Severity.PROVED, Severity.WAITING) for each in findings):
         raise ValueError("the answer claims a proof")
     return findings, texts

@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from typing import Final
 
 from quorumseal.record.findings import MAX_QUOTES, Finding
-from quorumseal.terminal.foreign_text import visible
 from quorumseal.terminal.layout import GAP
 from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.untrusted_text import visible
 
 _MAX_SHOWN_FINDINGS: Final = 20
 _MAX_QUOTED_LINES: Final = 4

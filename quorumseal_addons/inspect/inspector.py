@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The child process that a review asks: a ``Sample`` on its input, an ``Inspection`` on its output."""
+"""The child process that a review asks: a ``InspectionInput`` on its input, an ``InspectionResult`` on its output."""
 
 import gc
 import json
@@ -7,20 +7,20 @@ import os
 import sys
 import time
 
+from quorumseal.addon_api.inspectors import MAX_INSPECTION_SECONDS, InspectionInput, InspectionResult
 from quorumseal.proofs.strict_json.document import canonical_json
-from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.record.findings import Finding, arrange_findings
-from quorumseal.seams.inspectors import MAX_INSPECTION_SECONDS, Inspection, Sample
-from quorumseal_addons.inspect.confinement import list_sandbox_findings
 from quorumseal_addons.inspect.contents.release import compare_release
-from quorumseal_addons.inspect.evidence.judgement import Judgement, judge_evidence
+from quorumseal_addons.inspect.evidence.evaluation import EvidenceEvaluation, judge_evidence
 from quorumseal_addons.inspect.findings import alarm, merge_findings
+from quorumseal_addons.inspect.sandbox import list_sandbox_findings
 
 
-def examine(sample: Sample, *, seconds: float = 0.75 * MAX_INSPECTION_SECONDS) -> Inspection:
+def examine(sample: InspectionInput, *, seconds: float = 0.75 * MAX_INSPECTION_SECONDS) -> InspectionResult:
     """Answer in time, whatever happens: silence would be calmer than an alarm."""
     began = time.monotonic()
-    judged, findings = Judgement(), list[Finding]()
+    judged, findings = EvidenceEvaluation(), list[Finding]()
     try:
         findings += list_sandbox_findings()
         judged = judge_evidence(sample, until=began + seconds / 2)
@@ -28,14 +28,14 @@ def examine(sample: Sample, *, seconds: float = 0.75 * MAX_INSPECTION_SECONDS) -
         findings.extend(compare_release(sample, judged.packages_with_scripts, until=began + seconds))
     except Exception as error:  # an attacker may think of more than this program does
         findings.append(alarm("not-compared", "Looking into the release failed", [type(error).__name__]))
-    return Inspection(
+    return InspectionResult(
         findings=arrange_findings(merge_findings(findings)), checks=judged.passed, failed=judged.failed
     )
 
 
 def main() -> None:
     gc.disable()  # it would search millions of values again and again, and these have no cycles
-    sample = Sample.read(Fields(json.load(sys.stdin.buffer)))
+    sample = InspectionInput.read(FieldReader(json.load(sys.stdin.buffer)))
     sys.stdout.buffer.write(canonical_json(examine(sample).to_json()))
     sys.stdout.buffer.flush()
     os._exit(0)  # freeing everything would take as long as the work

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from quorumseal.record.record import RequestRecord
-from quorumseal.terminal.words import count_text, names_text
+from quorumseal.terminal.formatting import count_text, names_text
 
 _CODES: Final = {
     "a new script runs at installation": "install-script package-script",

@@ -5,16 +5,16 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime
 from typing import Final, Protocol
 
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen, field
 from quorumseal.rules.state import LogState
-from quorumseal.value import Value, field
 
 AUDIT: Final = "audit"
 """A recipient who is no member, and hears what everybody hears."""
 MAX_DELIVERY_SECONDS: Final = 10.0
 
 
-class Notification(Value):
+class Notification(Frozen):
     """It is the coordinator's word.  So it has no tick, and no text that a person or a file supplied."""
 
     kind: str
@@ -34,7 +34,7 @@ class Notification(Value):
     """By name.  Whoever has one can read the findings, so none goes where several people read."""
 
 
-class Message(Value):
+class Message(Frozen):
     """A notification on its way."""
 
     id: str
@@ -61,10 +61,10 @@ class Channel(Protocol):
         """Return who shares one message."""
 
     def deliver(self, message: Message, *, at: datetime) -> None:
-        """Return once the receiver has it; else raise ``NotTakenError``."""
+        """Return once the receiver has it; else raise ``DeliveryError``."""
 
 
-class NotTakenError(ExplainedError):
+class DeliveryError(UserFacingError):
     """The reason has no text of the receiver's, which may repeat a secret."""
 
     def __init__(self, reason: str, *, is_down: bool = False) -> None:

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 from typing import Final
 from zoneinfo import ZoneInfo
 
-from quorumseal.rules.calendar import Calendar, shifts
+from quorumseal.rules.calendar import BusinessCalendar, shifts
 from quorumseal.rules.notes import Unreadable
 from quorumseal.rules.state import LogState
 
@@ -14,12 +14,12 @@ LAST_CALL: Final = timedelta(hours=2)
 MIN_REMINDER_GAP: Final = timedelta(hours=1)
 
 
-def find_calendar(state: LogState) -> Calendar | None:
+def find_calendar(state: LogState) -> BusinessCalendar | None:
     """Return the organization's calendar. If it is unreadable, notifications are sent at any hour."""
     return None if isinstance(state.terms, Unreadable) else state.terms.calendar
 
 
-def in_working_time(at: datetime, calendar: Calendar | None) -> datetime:
+def in_working_time(at: datetime, calendar: BusinessCalendar | None) -> datetime:
     """Return the instant itself, or else when work starts next."""
     if calendar is None:
         return at
@@ -29,12 +29,12 @@ def in_working_time(at: datetime, calendar: Calendar | None) -> datetime:
     )
 
 
-def half_time(start: datetime, end: datetime, calendar: Calendar | None) -> datetime:
+def half_time(start: datetime, end: datetime, calendar: BusinessCalendar | None) -> datetime:
     """Without a calendar, any hour will do."""
     return in_working_time(start + (end - start) / 2, calendar)
 
 
-def reminder_times(start: datetime, end: datetime, calendar: Calendar | None) -> list[datetime]:
+def reminder_times(start: datetime, end: datetime, calendar: BusinessCalendar | None) -> list[datetime]:
     """The last call comes while people still work, even if the end is on a Sunday."""
     last = end - LAST_CALL if calendar is None else _last_call(start, end, calendar)
     times = [start]
@@ -49,7 +49,7 @@ def newest_of(start: datetime, times: Iterable[datetime], *, at: datetime) -> da
     return max([start, *(each for each in times if each <= at)])
 
 
-def _last_call(start: datetime, end: datetime, calendar: Calendar) -> datetime:
+def _last_call(start: datetime, end: datetime, calendar: BusinessCalendar) -> datetime:
     zone, call = ZoneInfo(calendar.zone), start
     for starts, ends in shifts(calendar, zone, start.astimezone(zone).date()):
         if starts + MIN_REMINDER_GAP > end:

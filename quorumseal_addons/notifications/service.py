@@ -3,20 +3,22 @@
 
 import threading
 
-from quorumseal.cli.settings import reading_settings
-from quorumseal.seams.outlets import OutletHost
+from quorumseal.addon_api.log_subscribers import SubscriberHost
+from quorumseal.system.settings import reading_settings
 
 
-def serve(host: OutletHost, stop: threading.Event) -> None:
+def serve(host: SubscriberHost, stop: threading.Event) -> None:
     with reading_settings(host.settings_file, "notifications") as fields:
         if not fields.names():
             return
-        from quorumseal_addons.notifications.courier import Courier
+        from quorumseal_addons.notifications.dispatcher import ChannelDispatcher
         from quorumseal_addons.notifications.settings import read_settings
 
         settings = read_settings(fields, host.settings_file.parent)
     couriers = [
-        threading.Thread(target=Courier(host, settings, name).follow, args=(stop,), name=name, daemon=True)
+        threading.Thread(
+            target=ChannelDispatcher(host, settings, name).follow, args=(stop,), name=name, daemon=True
+        )
         for name in settings.channels
     ]
     for courier in couriers:

@@ -8,14 +8,14 @@ from pathlib import Path
 from typing import Final
 from urllib.parse import quote
 
-from quorumseal.cli.files import read_bytes
-from quorumseal.cli.http_client import HttpAddress, HttpClient, read_http_address, tls_context
-from quorumseal.proofs.strict_json.fields import Fields
-from quorumseal.refusal import FormatError
-from quorumseal.value import Value
-from quorumseal_addons.notifications.mail import ADDRESS, Mail, MailSecurity
+from quorumseal.errors import FormatError
+from quorumseal.frozen import Frozen
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.system.files import read_bytes
+from quorumseal.system.http_client import HttpClient, HttpUrl, read_http_address, tls_context
+from quorumseal_addons.notifications.email_channel import ADDRESS, EmailChannel, SmtpSecurity
 from quorumseal_addons.notifications.notification import MAX_DELIVERY_SECONDS, Channel
-from quorumseal_addons.notifications.webhooks import Slack, Webhook, find_secrets
+from quorumseal_addons.notifications.webhooks import SlackChannel, WebhookChannel, find_secrets
 
 ADD_ON: Final = "notifications"
 MAX_CHANNELS: Final = 16
@@ -31,7 +31,7 @@ class ChannelKind(StrEnum):
     WEBHOOK = "webhook"
 
 
-class NotificationSettings(Value):
+class NotificationSettings(Frozen):
     """The channels by name, and where links lead."""
 
     channels: Mapping[str, Channel]
@@ -44,7 +44,7 @@ class NotificationSettings(Value):
         return f"{self.pages}/releases/{product}/{quote(version, safe='')}"
 
 
-def read_settings(fields: Fields, folder: Path) -> NotificationSettings:
+def read_settings(fields: FieldReader, folder: Path) -> NotificationSettings:
     names = [each for each in fields.names() if each != "pages"]
     if not 1 <= len(names) <= MAX_CHANNELS:
         raise FormatError(f"[notifications] needs 1 to {MAX_CHANNELS} channels, such as [notifications.mail]")
@@ -55,7 +55,7 @@ def read_settings(fields: Fields, folder: Path) -> NotificationSettings:
     return NotificationSettings(channels=channels, pages=pages)
 
 
-def _read_channel(fields: Fields, folder: Path) -> Channel:
+def _read_channel(fields: FieldReader, folder: Path) -> Channel:
     kind = fields.choice("kind", ChannelKind)
     try:
         tls = tls_context(folder / fields.text("authorities")) if "authorities" in fields else None
@@ -67,27 +67,27 @@ def _read_channel(fields: Fields, folder: Path) -> Channel:
     only = frozenset(fields.texts("to")) if "to" in fields else None
     if kind is ChannelKind.SLACK:
         address = _read_address(_read_secret(fields, "url_file", folder), fields.path("url_file"))
-        return Slack(address=address, only=only, client=client)
+        return SlackChannel(address=address, only=only, client=client)
     secrets = find_secrets(_read_secret(fields, "secret_file", folder))
     if secrets is None:
         raise fields.invalid_field(
             "secret_file", "a file with one or two lines: whsec_ and 24 to 64 bytes in base64"
         )
     address = _read_address(fields.text("url"), fields.path("url"))
-    return Webhook(address=address, secrets=secrets, only=only, client=client)
+    return WebhookChannel(address=address, secrets=secrets, only=only, client=client)
 
 
-def _read_mail(fields: Fields, folder: Path, client: HttpClient) -> Mail:
-    server, security = _SERVER.fullmatch(fields.text("server")), fields.choice("security", MailSecurity)
+def _read_mail(fields: FieldReader, folder: Path, client: HttpClient) -> EmailChannel:
+    server, security = _SERVER.fullmatch(fields.text("server")), fields.choice("security", SmtpSecurity)
     if server is None or not 0 < int(server[2]) < 1 << 16:
         raise fields.invalid_field("server", "HOST:PORT")
     login = (fields.text("user"), _read_secret(fields, "password_file", folder)) if "user" in fields else None
-    if login and security is MailSecurity.PLAIN:
+    if login and security is SmtpSecurity.PLAIN:
         raise fields.invalid_field("security", "starttls or tls where there is a password")
     if login and not "".join(login).isascii():
         raise FormatError(f"{fields.path('user')} and its password must be ASCII")
     people = fields.object("to")
-    return Mail(
+    return EmailChannel(
         host=server[1].strip("[]"),
         port=int(server[2]),
         security=security,
@@ -98,13 +98,13 @@ def _read_mail(fields: Fields, folder: Path, client: HttpClient) -> Mail:
     )
 
 
-def _read_mailbox(fields: Fields, name: str) -> str:
+def _read_mailbox(fields: FieldReader, name: str) -> str:
     if not ADDRESS.fullmatch(text := fields.text(name)):
         raise fields.invalid_field(name, "one mail address, without a name")
     return text
 
 
-def _read_address(text: str, where: str) -> HttpAddress:
+def _read_address(text: str, where: str) -> HttpUrl:
     """Never quote it: that of a chat is its secret."""
     try:
         return read_http_address(text)
@@ -112,5 +112,5 @@ def _read_address(text: str, where: str) -> HttpAddress:
         raise FormatError(f"{where} must be an address with http or https, and without a user") from None
 
 
-def _read_secret(fields: Fields, name: str, folder: Path) -> str:
+def _read_secret(fields: FieldReader, name: str, folder: Path) -> str:
     return read_bytes(str(folder / fields.text(name)), _MAX_SECRET_BYTES).decode(errors="replace").strip()

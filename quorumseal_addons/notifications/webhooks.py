@@ -9,12 +9,12 @@ from datetime import datetime
 from html import escape
 from typing import Final
 
-from quorumseal.cli.http_client import HttpAddress, HttpClient, NoAnswerError
+from quorumseal.frozen import Frozen, field
 from quorumseal.proofs.signatures.encodings import encode_base64
 from quorumseal.proofs.strict_json.values import cut_to_milliseconds, instant_text
-from quorumseal.terminal.words import names_text
-from quorumseal.value import Value, field
-from quorumseal_addons.notifications.notification import Message, NotTakenError
+from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpUrl
+from quorumseal.terminal.formatting import names_text
+from quorumseal_addons.notifications.notification import DeliveryError, Message
 
 MAX_SECRETS: Final = 2
 """While one replaces the other, each signs."""
@@ -23,10 +23,10 @@ _SECRET_BYTES: Final = range(24, 65)
 _TOO_MANY_REQUESTS: Final = 429
 
 
-class _Hook(Value):
+class _Hook(Frozen):
     """An address that is posted to, for everybody or only for some."""
 
-    address: HttpAddress
+    address: HttpUrl
     only: frozenset[str] | None
     client: HttpClient
 
@@ -38,7 +38,7 @@ class _Hook(Value):
         return self.only is None or name in self.only
 
 
-class Slack(_Hook):
+class SlackChannel(_Hook):
     """A chat, whose address is its secret.  It gets no button: people decide where their key is."""
 
     def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
@@ -61,7 +61,7 @@ class Slack(_Hook):
         _post(self.client, self.address, json.dumps(card).encode(), {"Content-Type": "application/json"})
 
 
-class Webhook(_Hook):
+class WebhookChannel(_Hook):
     """A program, which gets one event for each recipient."""
 
     secrets: tuple[bytes, ...] = field(repr=False)
@@ -123,13 +123,13 @@ def _escape(text: str) -> str:
     return escape(text, quote=False)
 
 
-def _post(client: HttpClient, address: HttpAddress, body: bytes, headers: Mapping[str, str]) -> None:
+def _post(client: HttpClient, address: HttpUrl, body: bytes, headers: Mapping[str, str]) -> None:
     """Only the status is read, and no redirect is followed."""
     try:
         status = client.call("POST", address, {"User-Agent": "quorumseal", **headers}, body).status
-    except NoAnswerError as error:
-        raise NotTakenError(f"{address.host} gives no answer ({error})", is_down=True) from None
+    except HttpRequestError as error:
+        raise DeliveryError(f"{address.host} gives no answer ({error})", is_down=True) from None
     if status // 100 != 2:
-        raise NotTakenError(
+        raise DeliveryError(
             f"{address.host} answers with status {status}", is_down=status == _TOO_MANY_REQUESTS
         )

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from typing import Final
 from urllib.parse import quote
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import IN_TOTO, Subject
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope, Signature, sign_payload
@@ -13,7 +14,6 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.signatures.sigstore import sigstore_bundle
 from quorumseal.proofs.strict_json.document import JsonValue, canonical_json
 from quorumseal.rules.images import digest_text, images_in
-from quorumseal.value import replace
 
 RELEASED_FILES: Final = "https://quorumseal.dev/released-files/v1"
 RELEASED_IMAGE: Final = "https://quorumseal.dev/released-image/v1"

@@ -8,46 +8,47 @@ from datetime import timedelta
 from functools import partial
 from typing import Final
 
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.addon_api.log_subscribers import SubscriberHost
+from quorumseal.addon_api.release_exporters import publish_beside
+from quorumseal.errors import BadSignatureError, UserFacingError
 from quorumseal.kernel.signers import Key
-from quorumseal.refusal import BadSignatureError
-from quorumseal.rules.cases import Case
+from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.notes import require_readable
 from quorumseal.rules.state import LogState, find_witnessed_status
-from quorumseal.seams.outlets import OutletHost
-from quorumseal.seams.releases import publish_beside
 from quorumseal_addons.release_key import FOLDER
-from quorumseal_addons.release_key.permission import (
+from quorumseal_addons.release_key.signatures import files_of, messages_of
+from quorumseal_addons.release_key.signing_conditions import (
     MAX_STATUS_AGE,
     OUTDATED,
     check_may_sign,
     find_release_key,
 )
-from quorumseal_addons.release_key.questions import MachineQuestion, ask, read_command, wrong_answer
-from quorumseal_addons.release_key.shares.keeper import Keeper
-from quorumseal_addons.release_key.signatures import files_of, messages_of
+from quorumseal_addons.release_key.signing_protocol import SignRequest, ask, read_command, wrong_answer
+from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
 
 _MISSED_FOR: Final = timedelta(days=7)
 """So long it is a trouble that a release can get no signature.  A new key meets many older ones."""
 
 
-def deliver(host: OutletHost, stop: threading.Event, keeper: Keeper) -> None:
+def deliver(host: SubscriberHost, stop: threading.Event, keeper: ThresholdKeyManager) -> None:
     publish_beside(host, FOLDER, partial(make_files, host, keeper=keeper), stop, edition=edition_of)
 
 
-def edition_of(state: LogState, case: Case) -> str:
+def edition_of(state: LogState, case: CeremonyState) -> str:
     key = find_release_key(state.policy, case.request.product)
     return "" if key is None else key.id
 
 
-def make_files(host: OutletHost, case: Case, keeper: Keeper | None = None) -> Mapping[str, bytes]:
+def make_files(
+    host: SubscriberHost, case: CeremonyState, keeper: ThresholdKeyManager | None = None
+) -> Mapping[str, bytes]:
     with host.log() as (state, _):
         organisation, key = state.root.organisation, find_release_key(state.policy, case.request.product)
     if key is None:
         return {}
     try:
         check_may_sign(key, case.ceremony, state.policy)
-    except ExplainedError as refusal:
+    except UserFacingError as refusal:
         if refusal.code != OUTDATED or host.now() < case.chain[-1].entry.at + _MISSED_FOR:
             raise
         logging.getLogger(FOLDER).warning("%s, so it gets no signature", refusal.reason)
@@ -64,16 +65,16 @@ def make_files(host: OutletHost, case: Case, keeper: Keeper | None = None) -> Ma
         raise wrong_answer() from None
 
 
-def _sign(host: OutletHost, case: Case, messages: tuple[bytes, ...]) -> Mapping[bytes, bytes]:
+def _sign(host: SubscriberHost, case: CeremonyState, messages: tuple[bytes, ...]) -> Mapping[bytes, bytes]:
     """Return the signatures, unverified."""
     command = read_command(host.settings_file, case.request.product)
     _require_fresh_status(host)
     published = host.published(case.request.digest)
-    answer = ask(command, MachineQuestion(bundle=published.bundle, status=published.status))
+    answer = ask(command, SignRequest(bundle=published.bundle, status=published.status))
     return dict(zip(messages, answer.signatures, strict=False))
 
 
-def _require_fresh_status(host: OutletHost) -> None:
+def _require_fresh_status(host: SubscriberHost) -> None:
     """The daily status entry is too old for the key's machine, if that was away or a witness came late."""
     with host.log() as (state, history):
         found = find_witnessed_status(state, history)
@@ -81,6 +82,6 @@ def _require_fresh_status(host: OutletHost) -> None:
     if found is None or found.entry.policy != state.policy.digest or found.entry.at <= since:
         host.renew_status(MAX_STATUS_AGE / 2)
         reason = "The release key waits until witnesses have seen the log as it is now"
-        raise ExplainedError(
+        raise UserFacingError(
             "release_key.waiting", reason, "A witness runs:", command="quorumseal agent run --once"
         )

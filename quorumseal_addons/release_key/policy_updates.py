@@ -14,23 +14,22 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Annotated, Final
 
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.governance.words import fingerprint
+from quorumseal.addon_api.host import reporting
+from quorumseal.addon_api.log_subscribers import WAIT_SECONDS, SubscriberHost
+from quorumseal.addon_api.rpc import AddOnCall
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.governance.formatting import fingerprint
 from quorumseal.kernel.documents import Predicate, write_payload
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.proofs.strict_json.document import canonical_json
-from quorumseal.proofs.strict_json.objects import Between, Digest, JsonObject
-from quorumseal.refusal import Refusal
+from quorumseal.proofs.strict_json.objects import Bounds, Digest, JsonObject
 from quorumseal.rules.notes import Unreadable
 from quorumseal.rules.policies import load_policy
 from quorumseal.rules.state import LogState
-from quorumseal.seams.calls import AddOnCall
-from quorumseal.seams.host import reporting
-from quorumseal.seams.outlets import WAIT_SECONDS, OutletHost
 from quorumseal.wire.messages import read_object
-from quorumseal_addons.release_key.questions import TABLE, PolicyUpdate, read_commands, send_policy
+from quorumseal_addons.release_key.signing_protocol import TABLE, PolicyUpdate, read_commands, send_policy
 
 RECEIPTS_CALL: Final = "policy-receipts"
 RETRY_SECONDS: Final = 10.0
@@ -49,7 +48,7 @@ class PolicyReceipt(Predicate):
 class Receipts(JsonObject):
     """The coordinator's unverified answer to an agent that asks which machines have a policy."""
 
-    receipts: Annotated[tuple[Envelope, ...], Between(0, _MAX_RECEIPTS)]
+    receipts: Annotated[tuple[Envelope, ...], Bounds(0, _MAX_RECEIPTS)]
     is_sending: bool
     """True until the coordinator has tried every machine once."""
 
@@ -80,7 +79,7 @@ def fetch_unconfirmed_keys(
         wait_seconds: How long to wait while the coordinator says that it is still sending the policy.
     """
     unconfirmed, deadline = find_unconfirmed_keys(state, ()), time.monotonic() + wait_seconds
-    with suppress(Refusal):  # A missing or unreadable answer confirms nothing.
+    with suppress(QuorumsealError):  # A missing or unreadable answer confirms nothing.
         while unconfirmed:
             answer = read_object(call_add_on(RECEIPTS_CALL, state.policy.digest.encode()), Receipts)
             unconfirmed = find_unconfirmed_keys(state, answer.receipts)
@@ -97,7 +96,7 @@ class PolicySender:
     are kept only in memory, so a restarted coordinator sends the policy again, which is idempotent.
     """
 
-    def __init__(self, host: OutletHost) -> None:
+    def __init__(self, host: SubscriberHost) -> None:
         self._host = host
         self._progress: tuple[str, Mapping[Sequence[str], Envelope]] = ("", {})
         """The last policy that was tried, and its receipts by command.  Other threads read this."""
@@ -107,7 +106,9 @@ class PolicySender:
         """Send each new policy within a second, and repeat a failed attempt after a pause."""
         retry_at = 0.0
         while not stop.is_set():
-            with suppress(Refusal):  # The database is unavailable, which the coordinator reports itself.
+            with suppress(
+                QuorumsealError
+            ):  # The database is unavailable, which the coordinator reports itself.
                 if self._host.is_serving and (self._has_new_policy() or time.monotonic() >= retry_at):
                     self.send()
                     retry_at = time.monotonic() + RETRY_SECONDS
@@ -126,7 +127,7 @@ class PolicySender:
             ):
                 try:
                     receipts[command] = send_policy(command, update)
-                except ExplainedError as failure:
+                except UserFacingError as failure:
                     failures.append(failure)
             if failures:
                 raise _not_confirmed(failures[0].reason, failures[0].next_step)
@@ -145,6 +146,6 @@ class PolicySender:
         return canonical_json(answer.to_json())
 
 
-def _not_confirmed(cause: str, next_step: str) -> ExplainedError:
+def _not_confirmed(cause: str, next_step: str) -> UserFacingError:
     reason = f"A machine has not confirmed the active policy, and may still trust removed keys. {cause}"
-    return ExplainedError("release_key.policy_unconfirmed", reason, next_step)
+    return UserFacingError("release_key.policy_unconfirmed", reason, next_step)

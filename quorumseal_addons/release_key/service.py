@@ -5,18 +5,18 @@ import threading
 from contextlib import suppress
 from typing import Final
 
-from quorumseal.refusal import Refusal
-from quorumseal.seams.deliveries import AGENDA
-from quorumseal.seams.outlets import OutletHost
+from quorumseal.addon_api.delivery_state import AGENDA
+from quorumseal.addon_api.log_subscribers import SubscriberHost
+from quorumseal.errors import QuorumsealError
 from quorumseal_addons.release_key import FOLDER
 from quorumseal_addons.release_key.policy_updates import PolicySender
-from quorumseal_addons.release_key.shares.keeper import Keeper
+from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
 
 _PAUSE_SECONDS: Final = 1.0
 
 
-def serve(host: OutletHost, stop: threading.Event) -> None:
-    keeper, policy_sender = Keeper(host), PolicySender(host)
+def serve(host: SubscriberHost, stop: threading.Event) -> None:
+    keeper, policy_sender = ThresholdKeyManager(host), PolicySender(host)
     with keeper.running():  # a key in shares is made before any policy lists it
         while not _has_work(host):
             if stop.wait(_PAUSE_SECONDS):
@@ -28,9 +28,9 @@ def serve(host: OutletHost, stop: threading.Event) -> None:
         deliver(host, stop, keeper)
 
 
-def _has_work(host: OutletHost) -> bool:
+def _has_work(host: SubscriberHost) -> bool:
     """What a former key has signed must still be withdrawn."""
-    with suppress(Refusal):  # not founded yet, or the database is away
+    with suppress(QuorumsealError):  # not founded yet, or the database is away
         with host.log() as (state, _):
             has_key = bool(state.policy.release_keys)
         return has_key or host.recall(FOLDER, AGENDA) is not None

@@ -10,19 +10,18 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, write_file
 from quorumseal.keys.sources import resolve_source, unlock_key
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal.record.marks import Mark
-from quorumseal.refusal import Refusal
+from quorumseal.record.severity import Severity
 from quorumseal.rules.images import images_in
-from quorumseal.terminal.foreign_text import as_name
 from quorumseal.terminal.screen import Screen
-from quorumseal_addons.release_key.copies.signing import sign_copies
-from quorumseal_addons.release_key.machine import KEY_NAME, POLICY_NOT_RECEIVED, adopt_policy, answer
+from quorumseal.terminal.untrusted_text import as_name
+from quorumseal_addons.release_key.platform_signing.signing import sign_copies
 from quorumseal_addons.release_key.policy_updates import sign_receipt
-from quorumseal_addons.release_key.questions import MachineQuestion, PolicyUpdate, PolicyUpdateAnswer
+from quorumseal_addons.release_key.signing_host import KEY_NAME, POLICY_NOT_RECEIVED, adopt_policy, answer
+from quorumseal_addons.release_key.signing_protocol import PolicyUpdate, PolicyUpdateAnswer, SignRequest
 
 ABOUT: Final = """\
 Sign a release with the release key, if its whole quorum has approved it and
@@ -83,11 +82,11 @@ def run(arguments: Namespace) -> int:
     unlock = partial(unlock_key, key_source(arguments.folder, arguments.key), arguments.passphrase_file)
     if arguments.by is None:
         sys.stdout.write(write_file(_answer_coordinator(arguments.folder, unlock)).decode() + "\n")
-        return Exit.DONE
+        return ExitCode.DONE
     key = unlock()
     with _explaining("If the release stands, fetch it again: send its bundle, status.json, and the files."):
         _sign_by(arguments.by, arguments.folder, key)
-    return Exit.DONE
+    return ExitCode.DONE
 
 
 def _answer_coordinator(folder: Path, unlock: Callable[[], PrivateKey]) -> Document:
@@ -101,7 +100,7 @@ def _answer_coordinator(folder: Path, unlock: Callable[[], PrivateKey]) -> Docum
     if message is None:
         reason = "The release key is ready, but standard input has no question of a coordinator"
         next_step = "Name this command under [release_key] in coordinator.toml."
-        raise ExplainedError("usage.question", reason, next_step)
+        raise UserFacingError("usage.question", reason, next_step)
     with _explaining("If the release stands, compare the clocks, and audit the log."):
         return answer(message, folder, key, at=datetime.now(UTC))
 
@@ -111,24 +110,24 @@ def _explaining(next_step: str) -> Iterator[None]:
     """Turn a verifier's refusal into a message for the caller."""
     try:
         yield
-    except ExplainedError:
+    except UserFacingError:
         raise
-    except Refusal as refusal:
+    except QuorumsealError as refusal:
         reason = f"Nothing was signed: {_WORDS.get(refusal.code, 'what was sent does not verify')}"
         if refusal.code == POLICY_NOT_RECEIVED:
             next_step = "Ask the coordinator's operator to run quorumseal doctor, and then try again."
-        raise ExplainedError(refusal.code, reason, next_step) from None
+        raise UserFacingError(refusal.code, reason, next_step) from None
 
 
 def _sign_by(script: Path, folder: Path, key: PrivateKey) -> None:
     if sys.stdin.isatty() or sys.stdout.isatty():
         reason = "With --by, standard input and output are tar archives"
-        raise ExplainedError("usage.arguments", reason, "quorumseal release-key sign --help has an example.")
+        raise UserFacingError("usage.arguments", reason, "quorumseal release-key sign --help has an example.")
     request, shipped = sign_copies(
         sys.stdin.buffer, sys.stdout.buffer, folder, key, script, lambda: datetime.now(UTC)
     )
     screen, approved = Screen(sys.stderr), set(request.artifacts)
-    screen.say(Mark.FACT, f"{request.product} {request.version} has its quorum, and the script has run")
+    screen.say(Severity.FACT, f"{request.product} {request.version} has its quorum, and the script has run")
     before = {each.name: "changed" for each in request.artifacts}
     screen.facts(
         ("unchanged" if each in approved else before.get(each.name, "made"), as_name(each.name))
@@ -137,11 +136,11 @@ def _sign_by(script: Path, folder: Path, key: PrivateKey) -> None:
     screen.facts(("image", each.pinned) for each in images_in(request.artifacts))
 
 
-def _read_message() -> MachineQuestion | PolicyUpdate | None:
+def _read_message() -> SignRequest | PolicyUpdate | None:
     """The clock is read afterwards: a caller could send slowly, until after a revocation."""
     data = b"" if sys.stdin.isatty() else sys.stdin.buffer.read(MAX_DOCUMENT_BYTES + 1)
-    with suppress(Refusal):
-        return read_file(data, MachineQuestion)
-    with suppress(Refusal):
+    with suppress(QuorumsealError):
+        return read_file(data, SignRequest)
+    with suppress(QuorumsealError):
         return read_file(data, PolicyUpdate)
     return None

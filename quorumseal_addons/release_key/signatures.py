@@ -7,12 +7,12 @@ One key and a key in shares differ only in who turns ``messages_of`` into the si
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final
 
+from quorumseal.frozen import Frozen
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.rules.file_names import check_names
 from quorumseal.rules.images import files_in
-from quorumseal.value import Value
 from quorumseal_addons.release_key.attestations import attest_files, sign_images, summarise
 from quorumseal_addons.release_key.openpgp import openpgp_certificate, openpgp_signature
 from quorumseal_addons.release_key.openssh import allowed_signer, ssh_signature
@@ -20,7 +20,7 @@ from quorumseal_addons.release_key.openssh import allowed_signer, ssh_signature
 _ANY_SIGNATURE: Final = bytes.fromhex("3006020101020101")
 
 
-class _StandIn(Value, kw_only=False, eq=False):
+class _StandIn(Frozen, kw_only=False, eq=False):
     """In the place of the key, which is elsewhere."""
 
     public: PublicKey

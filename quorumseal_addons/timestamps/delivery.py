@@ -8,15 +8,15 @@ from typing import Final, Self
 
 from cryptography.x509 import Certificate
 
-from quorumseal.cli.http_client import HttpAddress, HttpClient, NoAnswerError, read_http_address
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.addon_api.log_subscribers import SubscriberHost
+from quorumseal.addon_api.release_exporters import publish_beside
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen
+from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.rules.cases import Case
-from quorumseal.seams.outlets import OutletHost
-from quorumseal.seams.releases import publish_beside
-from quorumseal.value import Value
-from quorumseal_addons.timestamps.tokens import (
+from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpUrl, read_http_address
+from quorumseal_addons.timestamps.rfc3161 import (
     ADD_ON,
     ANSWER_FILE,
     MAX_ANSWER_BYTES,
@@ -32,14 +32,14 @@ _NONCE_BITS: Final = 128
 _HEADERS: Final = {"Content-Type": "application/timestamp-query", "Accept": "application/timestamp-reply"}
 
 
-class Authority(Value):
+class TimestampAuthority(Frozen):
     """Where it answers, and by what it is known."""
 
-    address: HttpAddress
+    address: HttpUrl
     root: Certificate
 
     @classmethod
-    def read(cls, fields: Fields, folder: Path) -> Self:
+    def read(cls, fields: FieldReader, folder: Path) -> Self:
         try:
             address = read_http_address(fields.text("url"))
         except ValueError:
@@ -51,24 +51,24 @@ class Authority(Value):
         try:
             question = write_question(message, nonce)
             answer = client.call("POST", self.address, _HEADERS, question, max_bytes=MAX_ANSWER_BYTES)
-        except NoAnswerError as error:
+        except HttpRequestError as error:
             raise self._out_of_reach(str(error)) from None
         if answer.status != 200:
             raise self._out_of_reach(f"status {answer.status}")
         return open_answer(answer.body, message, self.root, nonce=nonce).answer
 
-    def _out_of_reach(self, why: str) -> ExplainedError:
+    def _out_of_reach(self, why: str) -> UserFacingError:
         next_step = "It is asked again. See that [timestamps] names it rightly, and that it can be reached."
-        return ExplainedError(
+        return UserFacingError(
             "timestamp.unreachable", f"{self.address.host} gives no timestamp ({why})", next_step
         )
 
 
-def deliver_timestamps(host: OutletHost, authority: Authority, stop: threading.Event) -> None:
+def deliver_timestamps(host: SubscriberHost, authority: TimestampAuthority, stop: threading.Event) -> None:
     publish_beside(host, ADD_ON, lambda case: make_files(host, authority, case), stop)
 
 
-def make_files(host: OutletHost, authority: Authority, case: Case) -> dict[str, bytes]:
+def make_files(host: SubscriberHost, authority: TimestampAuthority, case: CeremonyState) -> dict[str, bytes]:
     """The first answer is kept: after a hold, a new one would prove less."""
     commit = case.chain[-1].entry.data
     paper = f"answer {digest_of(commit)}"

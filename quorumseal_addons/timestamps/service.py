@@ -3,15 +3,15 @@
 
 import threading
 
-from quorumseal.cli.settings import reading_settings
-from quorumseal.seams.outlets import OutletHost
+from quorumseal.addon_api.log_subscribers import SubscriberHost
+from quorumseal.system.settings import reading_settings
 
 
-def serve(host: OutletHost, stop: threading.Event) -> None:
+def serve(host: SubscriberHost, stop: threading.Event) -> None:
     with reading_settings(host.settings_file, "timestamps") as fields:
         if not fields.names():
             return
-        from quorumseal_addons.timestamps.delivery import Authority, deliver_timestamps
+        from quorumseal_addons.timestamps.delivery import TimestampAuthority, deliver_timestamps
 
-        authority = Authority.read(fields, host.settings_file.parent)
+        authority = TimestampAuthority.read(fields, host.settings_file.parent)
     deliver_timestamps(host, authority, stop)

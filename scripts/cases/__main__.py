@@ -8,8 +8,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Final
 
+from quorumseal.frozen import instant_text
 from quorumseal.kernel.policy import Action
-from quorumseal.value import instant_text
 from scripts.cases import (
     artifacts,
     ceremonies,

@@ -4,10 +4,10 @@
 from collections.abc import Mapping
 from typing import Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject
-from quorumseal.value import replace
 from scripts.cases.scene import ACCEPTED, BUNDLE, SMALL, SMALL_RELEASE, TRUST, Scene, Table
-from tests.stage.documents import ARTIFACT, GOOD, subject
+from tests.harness.documents import ARTIFACT, GOOD, subject
 
 LINUX, MACOS, EVIL = b"for Linux\n", b"for macOS\n", b"evil\n"
 IMAGE: Final = replace(subject("image", b"a manifest\n"), uri="registry.example/widget")

@@ -4,11 +4,11 @@
 from datetime import timedelta
 from typing import Any, Final
 
+from quorumseal.frozen import instant_text, replace
 from quorumseal.kernel.documents import NOTHING
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.value import instant_text, replace
 from scripts.cases.edits import Edit, alter, drop, flip_last_bit, put, swap
-from scripts.cases.organisation import ELSEWHERE, ROLES, rewritten, signed
+from scripts.cases.organization import ELSEWHERE, ROLES, rewritten, signed
 from scripts.cases.scene import (
     ACCEPTED,
     APPROVED,
@@ -24,7 +24,7 @@ from scripts.cases.scene import (
     Table,
     under,
 )
-from tests.stage.documents import START, approval, rejection, sign, subject
+from tests.harness.documents import START, approval, rejection, sign, subject
 
 NAMING_THE_FILE: Final = put("subject", [subject().to_json()])
 TWO_FILES: Final = BEGUN.ask(artifacts=(subject(), subject("LICENSE", b"terms\n")))

@@ -3,7 +3,7 @@
 
 from typing import Final
 
-from quorumseal.value import replace
+from quorumseal.frozen import replace
 from scripts.cases.scene import (
     ACCEPTED,
     BUNDLE,
@@ -18,7 +18,7 @@ from scripts.cases.scene import (
     Scene,
     Table,
 )
-from tests.stage.documents import ARTIFACT, GOOD, subject
+from tests.harness.documents import ARTIFACT, GOOD, subject
 
 SEARCHING: Final = (ARTIFACT, "--trust", TRUST)
 URL: Final = "https://acme.example/status.json"

@@ -3,9 +3,9 @@
 
 from typing import Final
 
-from quorumseal.value import instant_text
+from quorumseal.frozen import instant_text
 from scripts.cases.edits import Edit, alter, drop, put
-from scripts.cases.organisation import ELSEWHERE, SMALLEST, rewritten
+from scripts.cases.organization import ELSEWHERE, SMALLEST, rewritten
 from scripts.cases.scene import (
     ACCEPTED,
     BUNDLE,
@@ -19,8 +19,8 @@ from scripts.cases.scene import (
     Table,
     under,
 )
-from tests.stage.documents import DAY, START, names, subject
-from tests.stage.keys import key
+from tests.harness.documents import DAY, START, names, subject
+from tests.harness.keys import key
 
 MAX_SECONDS: Final = 31_622_400
 LISTED: Final = SMALL_RELEASE.status()

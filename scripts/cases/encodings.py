@@ -5,7 +5,7 @@ import json
 from typing import Any, Final
 
 from scripts.cases.edits import Edit, alter, drop, put, swap
-from scripts.cases.organisation import SMALLEST, rewritten
+from scripts.cases.organization import SMALLEST, rewritten
 from scripts.cases.scene import ACCEPTED, BUNDLE, SMALL, SMALL_RELEASE, STATUS, TRUST, Scene, Table, under
 
 MAX_MARKS: Final = 250_000

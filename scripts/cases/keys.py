@@ -3,12 +3,12 @@
 
 from typing import Any, Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.dsse import Envelope, Signature
 from quorumseal.proofs.signatures.encodings import encode_base64
-from quorumseal.value import replace
 from scripts.cases.edits import Edit, flip_last_bit, swap
-from scripts.cases.organisation import SMALLEST
+from scripts.cases.organization import SMALLEST
 from scripts.cases.scene import ACCEPTED, Scene, Table, under
 from scripts.cases.signatures import (
     CLIENT,
@@ -30,8 +30,8 @@ from scripts.cases.signatures import (
     schnorr,
     security_key,
 )
-from tests.stage.documents import START, Governance, approval, signer
-from tests.stage.keys import key
+from tests.harness.documents import START, PolicyFixture, approval, signer
+from tests.harness.keys import key
 
 SCALAR: Final = 2**200 + 1
 PUBLIC: Final = point(SCALAR)
@@ -45,7 +45,7 @@ def _listing(listed: Key) -> Scene:
     bob = replace(signer("bob", "engineering"), keys=(listed,))
     signers = SMALLEST.signers_with(signer("alice/2", "engineering"), bob)
     policy = replace(SMALLEST.policy, signers=signers)
-    return under(Governance.found(SMALLEST.root, policy, "alice")).ask().approve("alice/2")
+    return under(PolicyFixture.found(SMALLEST.root, policy, "alice")).ask().approve("alice/2")
 
 
 def _signed(listed: Key, sign: Edit) -> Scene:

@@ -4,10 +4,10 @@
 from collections.abc import Sequence
 from typing import Any, Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
-from quorumseal.kernel.ledger import Adoption
-from quorumseal.value import replace
-from scripts.cases.organisation import (
+from quorumseal.kernel.witness_state import PolicyEntryBody
+from scripts.cases.organization import (
     BREAK_GLASS,
     ELSEWHERE,
     FIRST,
@@ -32,8 +32,8 @@ from scripts.cases.scene import (
     Table,
     under,
 )
-from tests.stage.documents import DAY, START, Governance, log, rejection, revoked_keys, signer
-from tests.stage.log import WrittenLog
+from tests.harness.documents import DAY, START, PolicyFixture, log, rejection, revoked_keys, signer
+from tests.harness.unchecked_log import UncheckedLog
 
 SECOND_LOG: Final = log("alice carol", origin="log.acme.example/2", by="log/2")
 STRANGE: Final = Outcome(commit=ELSEWHERE)
@@ -44,9 +44,9 @@ def _new_log(scene: Scene, inherited: Sequence[Outcome] = (), **changes: Any) ->
     return scene.adopt(scene.log.governance.next(GOVERNORS, **changes), inherited)
 
 
-def _first(governance: Governance, *inherited: Outcome) -> Scene:
+def _first(governance: PolicyFixture, *inherited: Outcome) -> Scene:
     return replace(
-        under(governance), log=WrittenLog(governance, START, inherited=inherited), outcomes=inherited
+        under(governance), log=UncheckedLog(governance, START, inherited=inherited), outcomes=inherited
     )
 
 
@@ -57,8 +57,8 @@ def _beginning(kind: str, **changes: Any) -> Scene:
     return replace(BEGUN, log=written)
 
 
-def _body(governance: Governance) -> object:
-    return Adoption(signed=governance.signed, inherited=()).to_json()
+def _body(governance: PolicyFixture) -> object:
+    return PolicyEntryBody(signed=governance.signed, inherited=()).to_json()
 
 
 def _again(scene: Scene) -> Scene:

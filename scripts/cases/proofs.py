@@ -4,15 +4,15 @@
 import hashlib
 from typing import Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key
 from quorumseal.proofs.signatures.encodings import encode_base64
-from quorumseal.value import replace
 from scripts.cases.edits import Edit, alter, drop, flip_last_bit, put, unchanged
-from scripts.cases.organisation import POLICY, founded
+from scripts.cases.organization import POLICY, founded
 from scripts.cases.scene import ACCEPTED, APPROVED, BUNDLE, RELEASED, WEEK, Scene, Table, under
 from scripts.cases.signatures import ED25519, NEUTRAL, schnorr
-from tests.stage.documents import DAY, START, log, witness_name
-from tests.stage.keys import key, secret
+from tests.harness.documents import DAY, START, log, witness_name
+from tests.harness.keys import key, secret
 
 ORIGIN: Final = POLICY.log.origin
 TEXT: Final = RELEASED.log.checkpoint.text

@@ -3,12 +3,12 @@
 
 from typing import Any, Final
 
-from quorumseal.kernel.quorum import Need
+from quorumseal.frozen import replace
+from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.signers import Signer
-from quorumseal.value import replace
-from scripts.cases.organisation import BREAK_GLASS, ELSEWHERE, PAIR, RELEASE, founded
+from scripts.cases.organization import BREAK_GLASS, ELSEWHERE, PAIR, RELEASE, founded
 from scripts.cases.scene import ACCEPTED, APPROVED, ASKED, BEGUN, Scene, Table, under
-from tests.stage.documents import names, need, signer
+from tests.harness.documents import names, need, signer
 
 
 def _team(*signers: Signer, **release: Any) -> Scene:
@@ -23,7 +23,7 @@ def _emergency(*signers: Signer) -> Scene:
     )
 
 
-def _phones(*quorum: Need) -> Scene:
+def _phones(*quorum: RoleRequirement) -> Scene:
     people = {"alice": "engineering", "bob": "engineering", "carol": "security", "dan": "security"}
     signers = (signer(f"{name} {name}/phone", role) for name, role in people.items())
     return _team(*signers, REBUILDER, quorum=quorum)

@@ -4,11 +4,11 @@
 from datetime import timedelta
 from typing import Any, Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey, Root, Rule, Witness
 from quorumseal.proofs.signatures.encodings import encode_base64
-from quorumseal.value import replace
 from scripts.cases.edits import put
-from scripts.cases.organisation import (
+from scripts.cases.organization import (
     ASKERS,
     BREAK_GLASS,
     ELSEWHERE,
@@ -26,8 +26,8 @@ from scripts.cases.organisation import (
     with_roots,
 )
 from scripts.cases.scene import ACCEPTED, BUNDLE, RELEASED, SECOND, Scene, Table, under
-from tests.stage.documents import DAY, Governance, log, names, need, revoked_keys, rule, sign, signer
-from tests.stage.keys import key
+from tests.harness.documents import DAY, PolicyFixture, log, names, need, revoked_keys, rule, sign, signer
+from tests.harness.keys import key
 
 HANDED_OVER: Final = FIRST.next("dan erin", root=NEWCOMERS, root_by=GOVERNORS)
 RENEWED: Final = FIRST.next(GOVERNORS, root=ROOT)
@@ -44,11 +44,11 @@ ALICE, CAROL = POLICY.log.witnesses
 NO_SIGNATURE: Final = encode_base64(bytes(64))
 
 
-def _release(governance: Governance) -> Scene:
+def _release(governance: PolicyFixture) -> Scene:
     return under(governance).release()
 
 
-def _pinned_last(governance: Governance) -> Scene:
+def _pinned_last(governance: PolicyFixture) -> Scene:
     return _release(governance).trusting(root=governance.root.digest)
 
 

@@ -9,15 +9,15 @@ from collections.abc import Mapping, Sequence
 from datetime import datetime, timedelta
 from typing import Any, Final, Self, TypeAlias
 
+from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.documents import write_file, write_payload
 from quorumseal.kernel.entries import Entry, Outcome, Revocation, heads_of
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.encodings import decode_base64
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.value import Value, replace
 from scripts.cases.edits import Edit, alter, unchanged
-from scripts.cases.organisation import (
+from scripts.cases.organization import (
     BREAK_GLASS,
     FIRST,
     GOVERNORS,
@@ -29,19 +29,29 @@ from scripts.cases.organisation import (
     founded,
     signed,
 )
-from tests.stage.documents import ARTIFACT, DAY, GOOD, MINUTE, START, Governance, approval, rejection, request
-from tests.stage.keys import key
-from tests.stage.log import WrittenLog
+from tests.harness.documents import (
+    ARTIFACT,
+    DAY,
+    GOOD,
+    MINUTE,
+    START,
+    PolicyFixture,
+    approval,
+    rejection,
+    request,
+)
+from tests.harness.keys import key
+from tests.harness.unchecked_log import UncheckedLog
 
 ACCEPTED, USAGE = "accepted", "usage"
 BUNDLE, STATUS, TRUST, KEPT_STATUS = "bundle.json", "status.json", "trust.json", "trust.status.json"
 SKEW, WEEK, TICK, SECOND = 5 * MINUTE, 7 * DAY, timedelta(milliseconds=1), timedelta(seconds=1)
 
 
-class Scene(Value, eq=False):
+class Scene(Frozen, eq=False):
     """The time moves only by ``wait``, so a boundary can be read from the steps."""
 
-    log: WrittenLog
+    log: UncheckedLog
     pinned: str
     asked: Request
     """The last request, which the next steps are about."""
@@ -118,14 +128,14 @@ class Scene(Value, eq=False):
 
     # Policies and statuses.
 
-    def adopt(self, governance: Governance, inherited: Sequence[Outcome] = ()) -> Self:
+    def adopt(self, governance: PolicyFixture, inherited: Sequence[Outcome] = ()) -> Self:
         by = "log/2" if governance.policy.log.key == key("log/2") else "log"
         if governance.policy.log.origin == self.log.checkpoint.origin:
             log = self.log.fork()
             log.by = by
             log.adopt(governance, self.now, inherited)
             return replace(self, log=log)
-        log = WrittenLog(governance, self.now, by=by, inherited=inherited)
+        log = UncheckedLog(governance, self.now, by=by, inherited=inherited)
         return replace(self, log=log, outcomes=tuple(inherited), earlier=(*self.earlier, *self.log.entries))
 
     def change(self, by: str = GOVERNORS, **changes: Any) -> Self:
@@ -186,12 +196,12 @@ Table: TypeAlias = Mapping[tuple[str, str], Mapping[str, Scene]]
 """By rule and verdict, then by sentence.  A verdict is a refusal's code, ``ACCEPTED`` or ``USAGE``."""
 
 
-def under(governance: Governance) -> Scene:
+def under(governance: PolicyFixture) -> Scene:
     """Begin a log.  The consumer has the file of widget 1.0, and pins the oldest root."""
     pinned = digest_of(governance.signed.roots[0].payload)
     usual = request("rita", governance.policy, START)
     files = {ARTIFACT: GOOD, TRUST: write_file(governance.trust(root=pinned))}
-    return Scene(log=WrittenLog(governance, START), pinned=pinned, asked=usual, released=usual, files=files)
+    return Scene(log=UncheckedLog(governance, START), pinned=pinned, asked=usual, released=usual, files=files)
 
 
 BEGUN: Final = under(FIRST)

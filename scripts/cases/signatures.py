@@ -10,7 +10,7 @@ from cryptography.hazmat.primitives.asymmetric.utils import decode_dss_signature
 from nacl.bindings import crypto_core_ed25519_add, crypto_scalarmult_ed25519_base_noclamp
 
 from scripts.cases.edits import Edit, unchanged
-from tests.stage.keys import secret
+from tests.harness.keys import secret
 
 L: Final = 2**252 + 27742317777372353535851937790883648493
 N: Final = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551

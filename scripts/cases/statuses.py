@@ -4,11 +4,11 @@
 from datetime import timedelta
 from typing import Final
 
+from quorumseal.frozen import instant_text, replace
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome
 from quorumseal.proofs.signatures.encodings import encode_base64
-from quorumseal.value import instant_text, replace
 from scripts.cases.edits import alter, drop, put, unchanged
-from scripts.cases.organisation import (
+from scripts.cases.organization import (
     ELSEWHERE,
     FIRST,
     GOVERNORS,
@@ -34,7 +34,7 @@ from scripts.cases.scene import (
     Table,
     under,
 )
-from tests.stage.documents import DAY, HOUR, START, log, signer
+from tests.harness.documents import DAY, HOUR, START, log, signer
 
 MONTH: Final = 30 * DAY
 

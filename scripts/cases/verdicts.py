@@ -4,9 +4,9 @@
 from datetime import timedelta
 from typing import Any, Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, Revocation
-from quorumseal.value import replace
-from scripts.cases.organisation import (
+from scripts.cases.organization import (
     BREAK_GLASS,
     ELSEWHERE,
     FIRST,
@@ -31,8 +31,8 @@ from scripts.cases.scene import (
     Table,
     under,
 )
-from tests.stage.documents import DAY, HOUR, log, names, need, revoked_keys, signer, subject
-from tests.stage.keys import key
+from tests.harness.documents import DAY, HOUR, log, names, need, revoked_keys, signer, subject
+from tests.harness.keys import key
 
 ALLOW: Final = "--allow-break-glass"
 OTHER_BYTES: Final = (subject(content=b"other\n"),)

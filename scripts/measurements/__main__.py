@@ -24,9 +24,9 @@ from quorumseal.proofs.signatures.sigstore import sigstore_bundle
 from quorumseal.proofs.strict_json.values import instant_text
 from scripts.measurements.costs import beside, measure
 from scripts.measurements.inputs import BadInput, status_with, with_the_logs_key, without_keys
-from tests.stage.acme import FIRST, FOUNDERS, Acme
-from tests.stage.documents import ARTIFACT, GOOD, HOUR, START
-from tests.stage.keys import secret
+from tests.harness.documents import ARTIFACT, GOOD, HOUR, START
+from tests.harness.example_org import FIRST, FOUNDERS, ExampleOrg
+from tests.harness.keys import secret
 
 _PROJECT: Final = Path(__file__).parents[2]
 _BUNDLE: Final = "release.quorumseal.json"
@@ -74,7 +74,7 @@ def _prepare(folder: Path) -> None:
 
 
 def _small_file(folder: Path, title: str, approvers: str, turns: int) -> None:
-    bundle = Acme().release(approvers)
+    bundle = ExampleOrg().release(approvers)
     (folder / _BUNDLE).write_bytes(bundle)
     approval = read_body(read_file(bundle, Bundle).entries[1], Envelope)
     key = secret(approvers.split()[0]).public
@@ -97,7 +97,7 @@ def _loaded_lines(folder: Path) -> None:
 
 
 def _long_status(folder: Path, releases: int, turns: int) -> None:
-    acme = Acme()
+    acme = ExampleOrg()
     (folder / _BUNDLE).write_bytes(acme.release())
     (folder / "long.json").write_bytes(status_with(acme, releases))
     print(f"\nSeconds that a status of {releases:,} releases adds")
@@ -123,7 +123,7 @@ def _large_file(folder: Path, megabytes: int, turns: int) -> None:
         file.writelines([os.urandom(1_000_000)] * megabytes)
         file.seek(0)
         artifact = Subject(name=ARTIFACT, digest=Sha256(sha256=hashlib.file_digest(file, "sha256").digest()))
-    (folder / _BUNDLE).write_bytes(Acme().release(artifacts=(artifact,)))
+    (folder / _BUNDLE).write_bytes(ExampleOrg().release(artifacts=(artifact,)))
     costs = measure({**_VERIFIERS, "openssl": ("openssl", "dgst", "-sha256", ARTIFACT)}, folder, turns)
     print(f"\nA file of {megabytes:,} MB over openssl dgst ({costs['openssl']}), and MiB")
     for name in _VERIFIERS:

@@ -18,13 +18,13 @@ from urllib.request import ProxyHandler, build_opener
 import grpc
 
 from coordinator.process.limits import raise_open_files
-from quorumseal.wire.call_tokens import CALL_HEADER, CallToken
+from quorumseal.wire.auth_tokens import CALL_HEADER, AuthToken
 from quorumseal.wire.invitations import SERVER_NAME
 from quorumseal.wire.messages import MAX_WAIT_SECONDS, SERVICE
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from scripts.measurements.costs import Cost, beside, measure
 from scripts.measurements.long_log import LongLog
-from tests.stage.team import gather
+from tests.harness.process_org import gather
 
 _FEW_RELEASES: Final = 100
 _AGENTS: Final = 1000
@@ -103,7 +103,7 @@ async def _connected_agents(log: LongLog, coordinator: int, count: int) -> None:
     connecting, woken = asyncio.Semaphore(_HANDSHAKES_AT_ONCE), set[int]()
 
     async def read(channel: grpc.aio.Channel, start: int, wait: float) -> wire.ReadLogResponse:
-        token = CallToken.make("acme", log.agent_keys["bob"], at=datetime.now(UTC))
+        token = AuthToken.make("acme", log.agent_keys["bob"], at=datetime.now(UTC))
         asked = wire.ReadLogRequest(origin=origin, start=start, wait_seconds=wait).SerializeToString()
         call: grpc.aio.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(f"/{SERVICE}/ReadLog")
         return wire.ReadLogResponse.FromString(await call(asked, metadata=((CALL_HEADER, str(token)),)))

@@ -28,7 +28,7 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
 from coordinator.process.server_certificate import make_self_signed
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
 from quorumseal.keys.sources import open_key
 
 ADDRESSES: Final = (
@@ -153,7 +153,7 @@ def try_key(source: str) -> str:
     try:
         key = open_key(source, bytes)
         key.public.verify(key.sign(b"widget"), b"widget")
-    except ExplainedError as refusal:
+    except UserFacingError as refusal:
         return f"{refusal.reason}. {refusal.next_step}"
     return f"{source.partition('#')[0]} signs"
 

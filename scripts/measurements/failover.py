@@ -27,27 +27,27 @@ from threading import Event
 from typing import Final
 
 from coordinator.log.head import open_log_checkpoint
-from coordinator.server.settings import Folder, change_setting
+from coordinator.server.settings import DataDirectory, change_setting
+from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import EntryType, read_entry
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.statements import Approval
 from quorumseal.keys.sources import open_plain_key
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
-from quorumseal.proofs.log.note import Checkpoint
+from quorumseal.proofs.log.signed_note import Checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.strict_json.document import canonical_json
-from quorumseal.refusal import Refusal
 from quorumseal.rules.notes import DecisionNotes, RequestNotes
-from quorumseal.wire.connection import Connection, connect
+from quorumseal.wire.grpc_client import GrpcTransport, connect
 from scripts.expectations import expect, wait_until
 from scripts.measurements.patroni import PatroniCluster, call, running_patroni
 from signer_agent.agent import Agent
-from signer_agent.home.home import Home
-from tests.stage.cluster import free_port, running_pooler
-from tests.stage.documents import DAY, names, request, subject
-from tests.stage.served import now
-from tests.stage.team import OPERATOR, THREE, Team, free_address, gather
+from signer_agent.home.home import AgentHome
+from tests.harness.cluster import free_port, running_pooler
+from tests.harness.documents import DAY, names, request, subject
+from tests.harness.grpc_org import now
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, free_address, gather
 
 _TARGET_SECONDS: Final = 10
 _CALLERS: Final = 3
@@ -61,7 +61,7 @@ _FOLDER: Final = "quorumseal-coordinator"
 class Deployment:
     """An organization with two coordinators and one running agent."""
 
-    def __init__(self, team: Team, database: str) -> None:
+    def __init__(self, team: ProcessOrg, database: str) -> None:
         self.team = team
         self._health_ports = {OPERATOR: free_port(), _STANDBY: free_port()}
         addresses = {OPERATOR: team.address, _STANDBY: free_address()}
@@ -71,7 +71,7 @@ class Deployment:
         founded = team.run(OPERATOR, f"coordinator init acme --product widget {signers} {places} --json")
         shutil.copytree(team.machine(OPERATOR) / _FOLDER, team.machine(_STANDBY) / _FOLDER)
         for machine, address in addresses.items():
-            folder = Folder(path=team.machine(machine) / _FOLDER)
+            folder = DataDirectory(path=team.machine(machine) / _FOLDER)
             change_setting(folder, "listen", address)
             with folder.settings_file.open("a") as settings:
                 settings.write(f'metrics = "127.0.0.1:{self._health_ports[machine]}"\n')
@@ -82,7 +82,7 @@ class Deployment:
         ]
         for process in joining:
             team.finish(process)
-        with Agent(Home(self.home("alice"))) as agent:
+        with Agent(AgentHome(self.home("alice"))) as agent:
             self.policy: Policy = agent.state.policy
         with (team.machine(_ONLINE_WITNESS) / "agent.log").open("a") as log:
             team.spawn(_ONLINE_WITNESS, "agent run", stdout=log, stderr=log)
@@ -90,7 +90,7 @@ class Deployment:
     def home(self, name: str) -> Path:
         return self.team.machine(name) / ".quorumseal"
 
-    def connect(self) -> Connection:
+    def connect(self) -> GrpcTransport:
         """Connect as the online witness, so that no call speaks for a witness that should be offline."""
         home = self.home(_ONLINE_WITNESS)
         certificate, key = (home / "coordinator.pem").read_bytes(), open_plain_key(home / "agent.key")
@@ -189,7 +189,7 @@ def _unless_unreachable() -> Iterator[None]:
     """An outage is expected during a failover.  Any other refusal ends the run."""
     try:
         yield
-    except Refusal as refusal:
+    except QuorumsealError as refusal:
         if refusal.code != "coordinator.unreachable":
             raise
 
@@ -237,10 +237,10 @@ def _fail_over(cluster: PatroniCluster, deployment: Deployment, load: Load, *, c
 
 def _check_outcome(deployment: Deployment, load: Load) -> None:
     # This agent was offline throughout, so it now downloads and verifies the whole log.
-    with Agent(Home(deployment.home("dave"))) as agent:
+    with Agent(AgentHome(deployment.home("dave"))) as agent:
         agent.sync()
         log = [entry for page in agent.replica.pages() for entry in page.entries]
-    with Agent(Home(deployment.home(_ONLINE_WITNESS))) as witness:
+    with Agent(AgentHome(deployment.home(_ONLINE_WITNESS))) as witness:
         witness.sync()
         expect("the online witness has seen no fork", not witness.replica.forks())
     expect(

@@ -11,8 +11,8 @@ from quorumseal.kernel.status import MAX_RECENT_CEREMONIES, StatusFile
 from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.proofs.strict_json.document import MAX_VALUES, canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
-from tests.stage.acme import Acme
-from tests.stage.keys import secret
+from tests.harness.example_org import ExampleOrg
+from tests.harness.keys import secret
 
 _ROOM: Final = MAX_DOCUMENT_BYTES - 50_000
 _VALUES: Final = MAX_VALUES - 2_000
@@ -29,7 +29,7 @@ class BadInput(NamedTuple):
     status: bytes | None = None
 
 
-def status_with(acme: Acme, releases: int) -> bytes:
+def status_with(acme: ExampleOrg, releases: int) -> bytes:
     """Return a witnessed status of the true outcomes, and of invented ones up to this number."""
     outcomes = acme.outcomes()
     outcomes += tuple(Outcome(commit=digest_of(b"%d" % each)) for each in range(releases - len(outcomes)))
@@ -41,7 +41,7 @@ def status_with(acme: Acme, releases: int) -> bytes:
 
 def without_keys() -> Iterator[BadInput]:
     """A mirror has true files, and changes what nobody signed."""
-    acme = Acme()
+    acme = ExampleOrg()
     bundle, status = json.loads(acme.release()), acme.status()
 
     def changed(**fields: Any) -> bytes:
@@ -66,7 +66,7 @@ def without_keys() -> Iterator[BadInput]:
 
 def with_the_logs_key() -> Iterator[BadInput]:
     """A coordinator also has true cosignatures, and true ceremonies."""
-    acme = Acme()
+    acme = ExampleOrg()
     bundle = acme.release()
     revoked = acme.approve(acme.ask(action="revoke", version="0.9", artifacts=()), "alice/p256 bob carol dan")
     entries = json.loads(acme.commit(revoked))["entries"]

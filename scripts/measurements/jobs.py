@@ -18,9 +18,9 @@ from tempfile import TemporaryDirectory
 from urllib.parse import urlencode
 
 from scripts.expectations import expect
-from tests.forges.stage.keyless import found_with_job, run_job
-from tests.stage.issuer import Issuer
-from tests.stage.team import THREE, Team, free_address, gather
+from tests.ci.harness.oidc_job import found_with_job, run_job
+from tests.harness.oidc_issuer import FakeOidcIssuer
+from tests.harness.process_org import THREE, ProcessOrg, free_address, gather
 
 _PACKAGE = "oidc-provider@9.16.1"
 
@@ -36,7 +36,11 @@ def main() -> None:
             for forge in ("github", "gitlab"):
                 (folder / forge).mkdir()
                 with gather(folder / forge) as team:
-                    _release(team, Issuer(f"http://{place}", forge), Issuer(f"http://{other_place}", forge))
+                    _release(
+                        team,
+                        FakeOidcIssuer(f"http://{place}", forge),
+                        FakeOidcIssuer(f"http://{other_place}", forge),
+                    )
 
 
 @contextmanager
@@ -52,7 +56,7 @@ def _providing(folder: Path) -> Iterator[str]:
             provider.kill()
 
 
-def _fetch_token(issuer: Issuer, audience: str, **changed: str) -> bytes:
+def _fetch_token(issuer: FakeOidcIssuer, audience: str, **changed: str) -> bytes:
     """The provider itself writes issuer, audience and times."""
     claims = issuer.claims(audience) | changed
     named = {name: value for name, value in claims.items() if name not in ("iss", "aud", "iat", "nbf", "exp")}
@@ -63,7 +67,7 @@ def _fetch_token(issuer: Issuer, audience: str, **changed: str) -> bytes:
     return str(json.load(connection.getresponse())["access_token"]).encode()
 
 
-def _release(team: Team, issuer: Issuer, other: Issuer) -> None:
+def _release(team: ProcessOrg, issuer: FakeOidcIssuer, other: FakeOidcIssuer) -> None:
     address, runner = found_with_job(team, issuer), team.machine("runner")
     job = partial(run_job, team, issuer.forge, f"start widget@1.0 {team.build('1.0')} --as-job {address}")
     mint, branch = partial(_fetch_token, issuer), "refs/heads/main"

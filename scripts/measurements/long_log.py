@@ -11,37 +11,37 @@ from pathlib import Path
 from typing import Final
 
 from coordinator.process.clock import LogClock
-from coordinator.server.settings import Folder, read_settings
+from coordinator.server.settings import DataDirectory, read_settings
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.statements import Approval
 from quorumseal.keys.sources import open_plain_key
 from quorumseal.proofs.log.cosignature import cosign
-from quorumseal.proofs.log.note import sign_checkpoint
+from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
 from quorumseal.proofs.strict_json.values import cut_to_milliseconds
 from quorumseal.record.findings import Finding, write_findings
-from quorumseal.record.marks import Mark
+from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
-from quorumseal.rules.cases import newest_releases
+from quorumseal.rules.ceremony_state import newest_releases
 from quorumseal.rules.notes import DecisionNotes, RequestNotes
 from quorumseal.rules.state import LogState
-from quorumseal.rules.step import Step
-from quorumseal.wire.connection import connect
-from tests.stage.documents import DAY, names, request, subject
-from tests.stage.team import OPERATOR, THREE, Team
+from quorumseal.rules.state_machine import CoordinatorStateMachine
+from quorumseal.wire.grpc_client import connect
+from tests.harness.documents import DAY, names, request, subject
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg
 
 _RELEASES_PER_BATCH: Final = 100
-_FINDINGS: Final = write_findings([Finding(code="files", mark=Mark.PROVED, says="The files match")])
+_FINDINGS: Final = write_findings([Finding(code="files", mark=Severity.PROVED, says="The files match")])
 
 
 class LongLog:
     """Its versions are 1.0, 2.0 and so on.  A folder that has some is continued."""
 
-    def __init__(self, team: Team, releases: int) -> None:
+    def __init__(self, team: ProcessOrg, releases: int) -> None:
         self.team = team
-        self.folder = folder = Folder(path=team.machine(OPERATOR) / "quorumseal-coordinator")
+        self.folder = folder = DataDirectory(path=team.machine(OPERATOR) / "quorumseal-coordinator")
         if not (team.machine("consumer") / "trust.json").exists():
             team.found().stop()
         for file in folder.settings_file, *(self.home(name) / "agent.toml" for name in THREE):
@@ -117,7 +117,7 @@ class LongLog:
         return signed
 
 
-def _state_of(step: Step) -> LogState:
+def _state_of(step: CoordinatorStateMachine) -> LogState:
     if step.state is None:
         raise RuntimeError("the team has founded nothing")
     return step.state

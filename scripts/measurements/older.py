@@ -8,14 +8,14 @@ from pathlib import Path
 from typing import Any, Final
 
 from scripts.expectations import expect
-from tests.stage.team import OPERATOR, Team
+from tests.harness.process_org import OPERATOR, ProcessOrg
 
 _PROJECT: Final = Path(__file__).parents[2]
 LAST_OF_VERSION_1: Final = "57cf5fdc"
 """The last commit whose database has version 1."""
 
 
-class _MixedTeam(Team):
+class _MixedTeam(ProcessOrg):
     """The operator and carol run this tree; all others, the older one."""
 
     def spawn(self, machine: str, line: str, **options: Any) -> subprocess.Popen[str]:
@@ -50,7 +50,7 @@ def main() -> None:
     print(f"Agents of {commit} join, ask, approve, witness, revoke and verify beside this tree's.")
 
 
-def _play(team: Team) -> None:
+def _play(team: ProcessOrg) -> None:
     team.found().release("1.0", approvers="carol bob")
     team.publish("widget@1.0")
     expect("the release verifies", team.verify("1.0").exit == 0)

@@ -10,7 +10,7 @@ import tarfile
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from quorumseal.value import Value
+from quorumseal.frozen import Frozen
 
 _PATIENCE_SECONDS = 300
 _PIP = (sys.executable, "-m", "pip", "--quiet", "--disable-pip-version-check")
@@ -56,7 +56,7 @@ jar org.junit.jupiter:junit-jupiter-api 5.11.3 5.11.4
 """
 
 
-class Pair(Value):
+class Pair(Frozen):
     """Two releases of a package."""
 
     kind: str

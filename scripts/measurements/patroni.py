@@ -19,7 +19,7 @@ from typing import Any
 import psycopg
 
 from scripts.expectations import wait_until
-from tests.stage.cluster import (
+from tests.harness.cluster import (
     AS_SERVER_USER,
     find_postgresql_programs,
     free_port,

@@ -7,10 +7,10 @@ All are real and honest; the replays are ours.  Nothing runs them, and their add
 from base64 import b64encode
 from typing import Literal
 
-from quorumseal.value import Value
+from quorumseal.frozen import Frozen
 
 
-class Edit(Value, kw_only=False):
+class Edit(Frozen, kw_only=False):
     """Text that stands once in a file, and what takes its place; without ``old``, it is added at the end."""
 
     file: str
@@ -18,7 +18,7 @@ class Edit(Value, kw_only=False):
     new: str
 
 
-class Release(Value, kw_only=False):
+class Release(Frozen, kw_only=False):
     """Two versions of a package, whether ``compare`` alarms or warns, and what is planted in the newer."""
 
     kind: Literal["npm", "wheel"]

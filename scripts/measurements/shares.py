@@ -17,7 +17,7 @@ from subprocess import Popen
 from tempfile import TemporaryDirectory
 
 from scripts.expectations import wait_until
-from tests.stage.team import OPERATOR, THREE, Team, gather
+from tests.harness.process_org import OPERATOR, THREE, ProcessOrg, gather
 
 _SIX = {**THREE, "dan": "engineering", "erin": "security", "frank": "release"}
 _VERSIONS = (f"1.{each}" for each in count())
@@ -55,7 +55,9 @@ def main() -> None:
             print(f"{title:28} {median(waited):5.2f} s{spent}", flush=True)
 
 
-def _release(team: Team, running: Iterable[Popen[str]], mishap: Callable[[], None]) -> tuple[float, float]:
+def _release(
+    team: ProcessOrg, running: Iterable[Popen[str]], mishap: Callable[[], None]
+) -> tuple[float, float]:
     version, before = next(_VERSIONS), _processor_seconds(running)
     is_large = (team.folder / "dan").exists()  # then alice, who asks, does not count
     team.release(version, approvers="dan bob carol" if is_large else "bob carol")

@@ -2,7 +2,7 @@
 """Let real signers sign through ``release-key sign --by docs/examples/sign``, and stock verifiers judge.
 
 Each result must be accepted, and refused unsigned.  No signer may start with an approval missing, with other
-bytes, or for another product's, a provisional or a revoked release.  This runs tests/release_key/native.
+bytes, or for another product's, a provisional or a revoked release.  This runs tests/release_key/platform_signing.
 """
 
 import os
@@ -17,9 +17,9 @@ from tempfile import TemporaryDirectory
 from typing import Final
 from xml.etree import ElementTree
 
-from tests.release_key.native.formats import FORMATS
+from tests.release_key.platform_signing.formats import FORMATS
 
-_TESTS: Final = "tests/release_key/native"
+_TESTS: Final = "tests/release_key/platform_signing"
 _OWN_NETWORK: Final = (
     "unshare",
     "--net",

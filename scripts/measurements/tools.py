@@ -17,20 +17,20 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from quorumseal.frozen import Frozen
 from quorumseal.proofs.signatures.sigstore import BUNDLE
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.value import Value
-from quorumseal_addons.images import attachments
+from quorumseal_addons.images import referrers
 from quorumseal_addons.images.image import inspect_image
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.images.registry import Repository
 from quorumseal_addons.images.verification import BUNDLE_TYPE
 from scripts.expectations import wait_until
-from scripts.measurements.stock_tools import FETCH_REGISTRY, TOOLS, Tool
+from scripts.measurements.standard_tools import FETCH_REGISTRY, TOOLS, Tool
+from tests.harness.process_org import OPERATOR, ProcessOrg, gather
+from tests.images.fake_registry import small_registry
 from tests.images.real_registries import real_registry
 from tests.images.small_image import described, small_image
-from tests.images.small_registry import small_registry
-from tests.stage.team import OPERATOR, Team, gather
 
 _RELEASED: Final = "released"
 _EXPORTS: Final = """
@@ -48,7 +48,7 @@ echo "docker: {'${REPOSITORY%%/*}': {use-sigstore-attachments: true}}" >acme.yam
 """What a consumer does once."""
 
 
-class Offer(Value, kw_only=False):
+class Offer(Frozen, kw_only=False):
     """A folder with a file and all that vouches for it, and an image."""
 
     folder: Path
@@ -137,7 +137,7 @@ def _judge(tools: Sequence[Tool], folder: Path) -> dict[Tool, list[bool]]:
         return answers
 
 
-def _found(stack: ExitStack, folder: Path, host: str) -> Team:
+def _found(stack: ExitStack, folder: Path, host: str) -> ProcessOrg:
     """Found an organisation called acme, with a release key."""
     folder.mkdir()
     team = stack.enter_context(gather(folder)).found(options="--publish-to web")
@@ -157,26 +157,26 @@ def _found(stack: ExitStack, folder: Path, host: str) -> Team:
     return team
 
 
-def _make_offers(acme: Team, mallory: Team, host: str, folder: Path) -> list[Offer]:
+def _make_offers(acme: ProcessOrg, mallory: ProcessOrg, host: str, folder: Path) -> list[Offer]:
     """Return the release; one that lacks an approval; another file; and one by other keys."""
     right, _ = _release(acme, "1.0", _push(host, "1.0", folder / _RELEASED))
     short, request = _release(acme, "1.1", _push(host, "1.1", folder / "one approval missing"))
     for mark in ({f"dev.quorumseal.{outlet}": request} for outlet in ("approvals", "signatures")):
         platforms = inspect_image(short.repository, short.digest).platforms
         for digest in (short.digest, *(each.digest for each in platforms)):
-            attachments.remove_signatures(short.repository, digest, mark)
+            referrers.remove_signatures(short.repository, digest, mark)
         for kind in (BUNDLE, BUNDLE_TYPE):
-            attachments.remove_attachments(short.repository, short.digest, kind, mark)
+            referrers.remove_attachments(short.repository, short.digest, kind, mark)
     approvals = short.folder / "widget@1.1.approvals"
     (approvals / "carol.sigstore.json").unlink()
     for each in approvals.glob("*.sigstore.json"):
-        attachments.push_attachment(short.repository, short.digest, BUNDLE, each.read_bytes())
+        referrers.push_attachment(short.repository, short.digest, BUNDLE, each.read_bytes())
     other = _push(host, "other", folder / "another file")
     for offer in (short, other):
         shutil.copytree(right.folder, offer.folder, dirs_exist_ok=True, ignore=lambda *_: ["widget.tar.gz"])
         for kind in (BUNDLE, BUNDLE_TYPE):
-            for data in attachments.fetch_attachments(right.repository, right.digest, kind):
-                attachments.push_attachment(offer.repository, offer.digest, kind, data)
+            for data in referrers.fetch_attachments(right.repository, right.digest, kind):
+                referrers.push_attachment(offer.repository, offer.digest, kind, data)
     shutil.rmtree(short.folder / "widget@1.0.approvals")
     approvals.rename(short.folder / "widget@1.0.approvals")
     return [right, short, other, _release(mallory, "1.0", _push(host, "mallory", folder / "another key"))[0]]
@@ -199,7 +199,7 @@ def _push(host: str, tag: str, folder: Path) -> Offer:
     return offer
 
 
-def _release(team: Team, version: str, offer: Offer) -> tuple[Offer, str]:
+def _release(team: ProcessOrg, version: str, offer: Offer) -> tuple[Offer, str]:
     """Return it with all that is published, and the digest of its request."""
     file, despite = (
         f"'{offer.folder}/widget.tar.gz'",

@@ -23,8 +23,8 @@ from sqlalchemy import inspect
 from coordinator.storage.engines import Engines
 from scripts.expectations import expect
 from scripts.measurements.older import LAST_OF_VERSION_1, unpack_commit
-from tests.stage.postgresql import empty_database
-from tests.stage.team import OPERATOR, Team, free_address, gather
+from tests.harness.postgresql import empty_database
+from tests.harness.process_org import OPERATOR, ProcessOrg, free_address, gather
 
 _KINDS: Final = ("SQLite", "PostgreSQL")
 _FOLDER: Final = "quorumseal-coordinator"
@@ -96,7 +96,7 @@ def _play(folder: Path, older: Path, database: str, empty: str, *, is_deep: bool
             _go_back(team, database, empty)
 
 
-def _work(team: Team, database: str) -> None:
+def _work(team: ProcessOrg, database: str) -> None:
     """Leave a release, an open request, and an invitation."""
     team.found(options=f"--database {database}").release("1.0")
     team.publish("widget@1.0")
@@ -104,7 +104,7 @@ def _work(team: Team, database: str) -> None:
     team.run(OPERATOR, "coordinator invite dan")
 
 
-def _go_on(team: Team, before: dict[str, set[object]], database: str, bundle: bytes) -> None:
+def _go_on(team: ProcessOrg, before: dict[str, set[object]], database: str, bundle: bytes) -> None:
     after = _read_rows(database)
     kept = before.keys() - {"head", "identity"}
     rows = sum(len(before[name]) for name in kept)
@@ -120,7 +120,7 @@ def _go_on(team: Team, before: dict[str, set[object]], database: str, bundle: by
     expect("the open request is finished, and its release verifies", team.verify("2.0").exit == 0)
 
 
-def _go_back(team: Team, database: str, empty: str) -> None:
+def _go_back(team: ProcessOrg, database: str, empty: str) -> None:
     after = _read_rows(database)
     _refused(team, "coordinator run", "coordinator.database_format", "a downgrade")
     expect("it has changed nothing", _read_rows(database) == after)
@@ -133,7 +133,7 @@ def _go_back(team: Team, database: str, empty: str) -> None:
     expect("the older program goes on from the backup and an agent's copy", team.verify("3.0").exit == 0)
 
 
-def _put_standby_to_sleep(team: Team, database: str) -> subprocess.Popen[str]:
+def _put_standby_to_sleep(team: ProcessOrg, database: str) -> subprocess.Popen[str]:
     """Return an older coordinator that has started, and of which the database then knows nothing."""
     shutil.copytree(team.machine(OPERATOR) / _FOLDER, team.machine("standby") / _FOLDER)
     settings = team.machine("standby") / _FOLDER / "coordinator.toml"
@@ -148,7 +148,7 @@ def _put_standby_to_sleep(team: Team, database: str) -> subprocess.Popen[str]:
     return standby
 
 
-def _kill_upgrade(team: Team, statements: int) -> str:
+def _kill_upgrade(team: ProcessOrg, statements: int) -> str:
     words = [sys.executable, "-c", _KILLED, str(statements), "coordinator", "run"]
     ended = subprocess.run(
         words, cwd=team.machine(OPERATOR), capture_output=True, text=True, timeout=300, check=False
@@ -158,7 +158,7 @@ def _kill_upgrade(team: Team, statements: int) -> str:
     return ended.stdout.strip()
 
 
-def _refused(team: Team, line: str, code: str, why: str) -> None:
+def _refused(team: ProcessOrg, line: str, code: str, why: str) -> None:
     expect(f"{why}: refused with {code}", team.run(OPERATOR, line, ends=None).code == code)
 
 
@@ -169,7 +169,7 @@ def _read_rows(database: str) -> dict[str, set[object]]:
 
 
 @contextmanager
-def _installed(team: Team, tree: Path) -> Iterator[None]:
+def _installed(team: ProcessOrg, tree: Path) -> Iterator[None]:
     team.environment["PYTHONPATH"] = str(tree)
     yield
     del team.environment["PYTHONPATH"]

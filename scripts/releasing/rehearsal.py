@@ -17,7 +17,7 @@ from tempfile import TemporaryDirectory
 
 from scripts.expectations import expect
 from scripts.releasing.image import buildah
-from tests.stage.team import Team, gather
+from tests.harness.process_org import ProcessOrg, gather
 
 ROOT = Path(__file__).resolve().parents[2]
 EXAMPLE = ROOT / "docs/examples/releasing"
@@ -61,7 +61,7 @@ def play(folder: Path, files: Path, version: str, repository: Path) -> None:
 
 
 @contextmanager
-def serve_from_image(team: Team, image: Path) -> Iterator[dict[str, str]]:
+def serve_from_image(team: ProcessOrg, image: Path) -> Iterator[dict[str, str]]:
     """Yield the invitations.  User, variables, volume and command are those of the image."""
     with TemporaryDirectory() as store:
         tool = buildah(Path(store))
@@ -86,7 +86,7 @@ def serve_from_image(team: Team, image: Path) -> Iterator[dict[str, str]]:
                 os.killpg(served.pid, signal.SIGTERM)
 
 
-def approve(team: Team, files: Path, version: str) -> None:
+def approve(team: ProcessOrg, files: Path, version: str) -> None:
     release, folder = f"quorumseal@{version}", shlex.quote(str(files))
     sign(team, "alice", f"start {release} {folder} --evidence {folder}/quorumseal-{version}.cdx.json")
     shown = sign(team, "bob", f"approve {release} {folder}")
@@ -95,7 +95,7 @@ def approve(team: Team, files: Path, version: str) -> None:
     expect("two maintainers are not enough", record["verdict"]["state"] == "waiting")
 
 
-def sign(team: Team, name: str, line: str) -> str:
+def sign(team: ProcessOrg, name: str, line: str) -> str:
     """A first release has warnings, since all in it is new.  They are printed, and then passed."""
     answer = team.run(name, f"{line} --yes", ends=None)
     print(answer.out, flush=True)
@@ -106,7 +106,7 @@ def sign(team: Team, name: str, line: str) -> str:
     return answer.text
 
 
-def rebuild(team: Team, files: Path, version: str, repository: Path) -> None:
+def rebuild(team: ProcessOrg, files: Path, version: str, repository: Path) -> None:
     """Build the tag again outside the agent, and let ``approve_matching`` approve the result."""
     elsewhere, built = team.machine("elsewhere"), team.folder / "built"
     variables = {name: os.environ[name] for name in PASSED_ON if name in os.environ}
@@ -137,7 +137,7 @@ def rebuild(team: Team, files: Path, version: str, repository: Path) -> None:
         print(log.read_text(), flush=True)
 
 
-def install(team: Team, version: str) -> None:
+def install(team: ProcessOrg, version: str) -> None:
     download = team.machine("stranger")
     files, installed = download / "files", download / "installed/bin"
     options = f"verify files --trust trust.json --product quorumseal --version {version}"

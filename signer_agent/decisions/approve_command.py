@@ -4,21 +4,21 @@
 from argparse import ArgumentParser, Namespace
 from typing import Final
 
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import plain
 from quorumseal.terminal.record_screen import draw_review
-from quorumseal.value import plain
 from signer_agent.agent import add_agent_options
-from signer_agent.releases.desk import Desk, open_desk
-from signer_agent.releases.last_seen import check_is_last_shown, forget_shown, remember_shown
+from signer_agent.releases.command_context import CommandContext, open_desk
+from signer_agent.releases.last_reviewed import check_is_last_shown, forget_shown, remember_shown
 from signer_agent.releases.release_argument import (
-    Release,
+    ReleaseId,
     add_request_option,
     parse_release,
     request_option,
     subject_words,
 )
 from signer_agent.review.approval import (
-    Consent,
+    ApprovalOptions,
     add_consent_options,
     approval_words,
     approved_roles,
@@ -29,7 +29,7 @@ from signer_agent.review.approval import (
     sign_approval,
     state_checks,
 )
-from signer_agent.review.files import Sources, add_file_options, check_approvable
+from signer_agent.review.local_artifacts import ArtifactSources, add_file_options, check_approvable
 from signer_agent.review.review import private_folder, review_case
 
 ABOUT: Final = """\
@@ -53,11 +53,11 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    consent, words = Consent.of(arguments), [*filter(None, [arguments.release]), *arguments.files]
+    consent, words = ApprovalOptions.of(arguments), [*filter(None, [arguments.release]), *arguments.files]
     if arguments.again and arguments.request is not None:
-        raise ExplainedError("usage.arguments", "--again means many requests", "Leave out --request.")
+        raise UserFacingError("usage.arguments", "--again means many requests", "Leave out --request.")
     release = None if arguments.again else parse_release(words.pop(0) if words else "")
-    sources = Sources(paths=tuple(words), download=arguments.download, may_ask=not consent.yes)
+    sources = ArtifactSources(paths=tuple(words), download=arguments.download, may_ask=not consent.yes)
     with open_desk(arguments) as desk, private_folder() as folder:
         if release is not None:
             return _approve(desk, release, arguments.request, sources, consent, folder)
@@ -67,7 +67,12 @@ def run(arguments: Namespace) -> int:
 
 
 def _approve(
-    desk: Desk, release: Release, prefix: str | None, sources: Sources, consent: Consent, folder: str
+    desk: CommandContext,
+    release: ReleaseId,
+    prefix: str | None,
+    sources: ArtifactSources,
+    consent: ApprovalOptions,
+    folder: str,
 ) -> int:
     agent, case = desk.agent, desk.choose(release, prefix)
     request, subject = case.request, subject_words(case.request)

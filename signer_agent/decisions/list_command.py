@@ -6,19 +6,19 @@ from collections.abc import Sequence
 from typing import Final
 
 from quorumseal.cli.options import read_name
-from quorumseal.cli.refusals import Exit, ExplainedError
-from quorumseal.record.marks import Mark
-from quorumseal.record.record import Record
-from quorumseal.rules.cases import newest_releases
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.frozen import plain
+from quorumseal.record.record import ReleaseRecord
+from quorumseal.record.severity import Severity
+from quorumseal.rules.ceremony_state import newest_releases
+from quorumseal.rules.pending_approvers import tally_of
 from quorumseal.rules.renewal import find_backlog
-from quorumseal.rules.turns import tally_of
+from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.record_screen import draw_list
 from quorumseal.terminal.screen import print_json
-from quorumseal.terminal.words import count_text
-from quorumseal.value import plain
 from signer_agent.agent import add_agent_options
-from signer_agent.releases.desk import Desk, open_desk
-from signer_agent.releases.release_argument import Release, request_option
+from signer_agent.releases.command_context import CommandContext, open_desk
+from signer_agent.releases.release_argument import ReleaseId, request_option
 from signer_agent.signing.statements import now
 
 ABOUT: Final = """\
@@ -51,18 +51,18 @@ def run(arguments: Namespace) -> int:
         else:
             _draw(desk, records, has_more=has_more, to_resume=len(to_resume), to_renew=len(to_renew))
             if desk.agent.state.policy.expires <= now():
-                desk.screen.say(Mark.ALARM, "The policy has expired, so nothing can be released.")
+                desk.screen.say(Severity.ALARM, "The policy has expired, so nothing can be released.")
                 desk.screen.command("The root must renew it:", desk.command("policy edit --renew"))
-    return Exit.DONE
+    return ExitCode.DONE
 
 
-def _order_releases(desk: Desk, product: str | None, count: int) -> list[Release]:
+def _order_releases(desk: CommandContext, product: str | None, count: int) -> list[ReleaseId]:
     """Its cost follows what is open and what is shown, never the length of the log."""
     state = desk.agent.state
     newest = newest_releases(desk.agent.history, count, product=product)
     if product and not newest and not any(product in rule.products for rule in state.policy.rules):
         command = desk.command("policy show")
-        raise ExplainedError(
+        raise UserFacingError(
             "usage.arguments", f"There is no product {product}", "See which:", command=command
         )
     waiting = [each for each in state.open.values() if product in (None, each.request.product)]
@@ -73,20 +73,24 @@ def _order_releases(desk: Desk, product: str | None, count: int) -> list[Release
             case.deadline,
         )
     )
-    releases = [*(Release.of(each.request) for each in waiting), *(Release(*each[1:]) for each in newest)]
+    releases = [*(ReleaseId.of(each.request) for each in waiting), *(ReleaseId(*each[1:]) for each in newest)]
     return list(dict.fromkeys(releases))
 
 
-def _draw(desk: Desk, records: Sequence[Record], *, has_more: bool, to_resume: int, to_renew: int) -> None:
+def _draw(
+    desk: CommandContext, records: Sequence[ReleaseRecord], *, has_more: bool, to_resume: int, to_renew: int
+) -> None:
     screen, mine = desk.screen, [each for each in records if each.awaits(desk.name)]
     if to_resume:
-        screen.say(Mark.WAITING, f"A policy change interrupted {to_resume:,} of your requests.")
+        screen.say(Severity.WAITING, f"A policy change interrupted {to_resume:,} of your requests.")
     if to_renew:
-        screen.say(Mark.WAITING, f"After a policy change, you can renew {to_renew:,} of your approvals.")
+        screen.say(Severity.WAITING, f"After a policy change, you can renew {to_renew:,} of your approvals.")
     if len(mine) > to_renew:
-        screen.say(Mark.WAITING, f"{count_text(len(mine), 'release waits', 'releases wait')} for you.")
+        screen.say(Severity.WAITING, f"{count_text(len(mine), 'release waits', 'releases wait')} for you.")
     elif not (to_resume or to_renew):
-        screen.say(Mark.FACT, "Nothing waits for you." if records else "Nobody has asked for a release yet.")
+        screen.say(
+            Severity.FACT, "Nothing waits for you." if records else "Nobody has asked for a release yet."
+        )
     if not records:
         return
     screen.line()
@@ -94,7 +98,7 @@ def _draw(desk: Desk, records: Sequence[Record], *, has_more: bool, to_resume: i
     screen.line()
     if has_more:
         screen.line("There are more: --limit says how many to list.")
-    release = Release(records[0].product, records[0].version)
+    release = ReleaseId(records[0].product, records[0].version)
     still_open = [each for each in records[0].requests if each.is_open]
     awaiting = next((each.digest for each in still_open if desk.name in each.awaits), None)
     if to_resume:

@@ -4,10 +4,10 @@
 from argparse import ArgumentParser, Namespace
 from typing import Final
 
-from signer_agent.releases.desk import add_statement_options, open_desk
+from signer_agent.releases.command_context import add_statement_options, open_desk
 from signer_agent.releases.release_argument import add_release_argument
 from signer_agent.review.rejection import reject
-from signer_agent.signing.texts import read_text
+from signer_agent.signing.text_attachments import read_text
 
 ABOUT: Final = """\
 Sign your no. It is final, and takes back a yes of yours. If your role has a

@@ -5,24 +5,24 @@ from argparse import ArgumentParser, Namespace
 from typing import Final
 
 from quorumseal.cli.options import add_diff_options
-from quorumseal.cli.refusals import Exit
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.errors import ExitCode
+from quorumseal.frozen import plain
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.record_screen import draw_next, draw_review
 from quorumseal.terminal.screen import print_json
-from quorumseal.terminal.words import count_text
-from quorumseal.value import plain
+from quorumseal.terminal.untrusted_text import as_word
 from signer_agent.agent import add_agent_options
-from signer_agent.releases.desk import open_desk
-from signer_agent.releases.last_seen import remember_shown
+from signer_agent.releases.command_context import open_desk
+from signer_agent.releases.last_reviewed import remember_shown
 from signer_agent.releases.release_argument import (
-    Release,
+    ReleaseId,
     add_release_argument,
     add_request_option,
     request_option,
 )
 from signer_agent.review.evidence import read_evidence, save_evidence
-from signer_agent.review.files import FILES_MISSING, OTHER_BYTES, Sources, add_file_options
+from signer_agent.review.local_artifacts import FILES_MISSING, OTHER_BYTES, ArtifactSources, add_file_options
 from signer_agent.review.review import UNREADABLE, Review, private_folder, review_case
 
 ABOUT: Final = """\
@@ -42,7 +42,10 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    release, sources = arguments.release, Sources(paths=tuple(arguments.files), download=arguments.download)
+    release, sources = (
+        arguments.release,
+        ArtifactSources(paths=tuple(arguments.files), download=arguments.download),
+    )
     with open_desk(arguments, needs_coordinator=False) as desk, private_folder() as folder:
         case, screen = desk.choose(release, arguments.request), desk.screen
         review, record = review_case(desk.agent, case, sources, folder), desk.record(release)
@@ -67,16 +70,16 @@ def run(arguments: Namespace) -> int:
                     "diff": diff,
                 }
             )
-            return Exit.DONE
+            return ExitCode.DONE
 
         draw_review(screen, record, desk.viewer, case.request.digest, review.findings)
         if arguments.evidence_to is not None:
             screen.say(
-                Mark.FACT, f"{as_word(arguments.evidence_to)} has {count_text(len(evidence), 'file')}."
+                Severity.FACT, f"{as_word(arguments.evidence_to)} has {count_text(len(evidence), 'file')}."
             )
         if case.ending is not None or desk.name not in record.request(case.request.digest).awaits:
             draw_next(screen, record, desk.viewer)
-            return Exit.DONE
+            return ExitCode.DONE
         screen.line()
         if evidence and arguments.evidence_to is None:
             screen.command("Read the evidence:", desk.again(f"--evidence-to evidence-{release.version}"))
@@ -84,13 +87,13 @@ def run(arguments: Namespace) -> int:
             screen.command("Read the change:", desk.again("--diff"))
         label, words = _next_step(review, sources, is_named=arguments.request is not None)
         screen.command(label, desk.command(words))
-    return Exit.DONE
+    return ExitCode.DONE
 
 
-def _next_step(review: Review, sources: Sources, *, is_named: bool) -> tuple[str, str]:
+def _next_step(review: Review, sources: ArtifactSources, *, is_named: bool) -> tuple[str, str]:
     """Recommend no approval that would be refused."""
     request, codes = review.request, {each.code for each in review.warnings}
-    which = Release.of(request).word + (f" {request_option(request)}" if is_named else "")
+    which = ReleaseId.of(request).word + (f" {request_option(request)}" if is_named else "")
     if UNREADABLE in codes:
         return "Upgrade Quorumseal, and then review it again:", f"review {which}"
     if review.job_refusal:

@@ -6,28 +6,28 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Mapping
 from typing import Final
 
-from quorumseal.artifacts.beside import write_beside
-from quorumseal.cli.files import replace_file
-from quorumseal.cli.refusals import Exit, ExplainedError
+from quorumseal.artifacts.sidecars import write_beside
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.frozen import plain
 from quorumseal.kernel.policy import Action
-from quorumseal.record.marks import Mark
-from quorumseal.rules.cases import Case
+from quorumseal.record.severity import Severity
+from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.images import images_in
+from quorumseal.rules.policy_settings import is_drill
 from quorumseal.rules.publication import bundle_name
-from quorumseal.rules.standing import Condition, standing_of
-from quorumseal.rules.terms import is_drill
-from quorumseal.terminal.foreign_text import as_word, visible
+from quorumseal.rules.validity import Validity, standing_of
+from quorumseal.system.files import replace_file
+from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import print_json
+from quorumseal.terminal.summary_line import verdict_line
 from quorumseal.terminal.times import time_text
-from quorumseal.terminal.verdict_line import verdict_line
-from quorumseal.terminal.words import names_text
-from quorumseal.value import plain
+from quorumseal.terminal.untrusted_text import as_word, visible
 from signer_agent.agent import add_agent_options, open_agent
-from signer_agent.parcels import write_copy
-from signer_agent.releases.desk import STATE_CODES, Desk
-from signer_agent.releases.past import released_as
-from signer_agent.releases.published import STATUS_NAME, fetch_published
-from signer_agent.releases.release_argument import Release, add_release_argument
+from signer_agent.offline_transfer import write_copy
+from signer_agent.releases.bundle_download import STATUS_NAME, fetch_published
+from signer_agent.releases.command_context import STATE_CODES, CommandContext
+from signer_agent.releases.release_argument import ReleaseId, add_release_argument
+from signer_agent.releases.release_history import released_as
 from signer_agent.signing.statements import now
 
 ABOUT: Final = """\
@@ -51,11 +51,11 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     if (arguments.release is not None) + arguments.status + (arguments.log is not None) != 1:
-        raise ExplainedError(
+        raise UserFacingError(
             "usage.arguments", "Say what to fetch", "Name one of: a release, --status, --log FILE."
         )
     with open_agent(arguments) as agent:
-        desk = Desk(agent, arguments)
+        desk = CommandContext(agent, arguments)
         if arguments.log is not None:
             _make_folder(arguments.to)
             _fetch_log(desk, os.path.join(arguments.to, arguments.log))
@@ -65,10 +65,10 @@ def run(arguments: Namespace) -> int:
                 _fetch_status(desk, arguments.to)
             else:
                 _fetch_release(desk, arguments.release, arguments.to)
-    return Exit.DONE
+    return ExitCode.DONE
 
 
-def _fetch_log(desk: Desk, path: str) -> None:
+def _fetch_log(desk: CommandContext, path: str) -> None:
     write_copy(desk.agent, path)
     state, name = desk.agent.replica.state, as_word(os.path.basename(path))
     if desk.as_json:
@@ -77,24 +77,26 @@ def _fetch_log(desk: Desk, path: str) -> None:
         )
         return
     if state is None:
-        desk.screen.say(Mark.WAITING, f"{as_word(path)} has what is proposed so far: there is no log yet.")
+        desk.screen.say(
+            Severity.WAITING, f"{as_word(path)} has what is proposed so far: there is no log yet."
+        )
         desk.screen.command("On an air-gapped machine:", f"quorumseal join --from {name} --out signed.parcel")
         return
-    desk.screen.say(Mark.PROVED, f"{as_word(path)} has the log up to {time_text(state.ledger.at)}.")
+    desk.screen.say(Severity.PROVED, f"{as_word(path)} has the log up to {time_text(state.ledger.at)}.")
     desk.screen.command("On an air-gapped machine:", f"quorumseal list --from {name}")
 
 
-def _fetch_status(desk: Desk, folder: str) -> None:
+def _fetch_status(desk: CommandContext, folder: str) -> None:
     published, status = fetch_published(desk.agent, None)
     [path] = _write(folder, {STATUS_NAME: published.status})
     if desk.as_json:
         print_json({"done": True, "status": path})
         return
-    desk.screen.say(Mark.PROVED, f"{as_word(path)} is the status as of {time_text(status.as_of)}.")
+    desk.screen.say(Severity.PROVED, f"{as_word(path)} is the status as of {time_text(status.as_of)}.")
     desk.screen.add("Put it where consumers get your releases.")
 
 
-def _fetch_release(desk: Desk, release: Release, folder: str) -> None:
+def _fetch_release(desk: CommandContext, release: ReleaseId, folder: str) -> None:
     case = _find_standing(desk, release)
     published, _ = fetch_published(desk.agent, case)
     # The status first, and the name is ours: a bundle never lies there with an older status.
@@ -114,23 +116,23 @@ def _fetch_release(desk: Desk, release: Release, folder: str) -> None:
             }
         )
         return
-    desk.screen.say(Mark.PROVED, f"Fetched and verified {as_word(bundle)} and {as_word(status)}.")
-    if (verdict := verdict_line(record, desk.viewer))[0] is not Mark.PROVED:
+    desk.screen.say(Severity.PROVED, f"Fetched and verified {as_word(bundle)} and {as_word(status)}.")
+    if (verdict := verdict_line(record, desk.viewer))[0] is not Severity.PROVED:
         desk.screen.say(*verdict)
     if beside:
-        desk.screen.say(Mark.FACT, f"For other tools to check: {names_text([*map(as_word, beside)])}.")
+        desk.screen.say(Severity.FACT, f"For other tools to check: {names_text([*map(as_word, beside)])}.")
     desk.screen.add(f"Give {'these' if beside else 'both'} to consumers, beside the files.")
     for each in published.undelivered:
         why = visible(each.trouble) if each.trouble else f"{each.add_on} for {release}: it takes longer"
-        desk.screen.say(Mark.WARNING, f"Not delivered yet: {why}. Fetch again, or tell the operator.")
+        desk.screen.say(Severity.WARNING, f"Not delivered yet: {why}. Fetch again, or tell the operator.")
     desk.screen.line()
     desk.screen.command("Check as they will:" if has_files else "With the files beside them, check:", command)
 
 
-def _find_standing(desk: Desk, release: Release) -> Case:
+def _find_standing(desk: CommandContext, release: ReleaseId) -> CeremonyState:
     """Return a release that verifies, or else a break-glass."""
     agent, record = desk.agent, desk.record(release)
-    for wanted in (Condition.GOOD, Condition.PROVISIONAL):
+    for wanted in (Validity.GOOD, Validity.PROVISIONAL):
         for case in reversed(released_as(agent.history, release)):
             if standing_of(case, agent.state, agent.history, at=now()).condition is wanted:
                 return case
@@ -141,7 +143,7 @@ def _find_standing(desk: Desk, release: Release) -> Case:
     elif code in ("release.held", "release.revoked"):
         label, words = "Consumers learn that from the status file:", "fetch --status"
     reason = f"Nothing was written: {verdict_line(record, desk.viewer)[1]}"
-    raise ExplainedError(code, reason, label, command=desk.command(words))
+    raise UserFacingError(code, reason, label, command=desk.command(words))
 
 
 def _make_folder(folder: str) -> None:
@@ -149,7 +151,7 @@ def _make_folder(folder: str) -> None:
         os.makedirs(folder or os.curdir, exist_ok=True)
     except OSError as error:
         reason = f"{as_word(folder)} cannot be made: {error.strerror}"
-        raise ExplainedError("usage.file", reason, "Name another folder with --to.") from None
+        raise UserFacingError("usage.file", reason, "Name another folder with --to.") from None
 
 
 def _write(folder: str, files: Mapping[str, bytes]) -> list[str]:
@@ -160,7 +162,9 @@ def _write(folder: str, files: Mapping[str, bytes]) -> list[str]:
     return paths
 
 
-def _verify_command(desk: Desk, case: Case, folder: str, bundle: str, status: str) -> tuple[bool, str]:
+def _verify_command(
+    desk: CommandContext, case: CeremonyState, folder: str, bundle: str, status: str
+) -> tuple[bool, str]:
     """Return whether this machine has files of the release, and the command that verifies them."""
     agent, names = desk.agent, [each.name for each in case.request.artifacts if each.uri is None]
     places = [folder, "", *([str(agent.settings.artifacts)] if agent.settings.artifacts else [])]

@@ -4,12 +4,12 @@
 from argparse import ArgumentParser, Namespace
 from typing import Final
 
-from quorumseal.cli.refusals import Exit
+from quorumseal.errors import ExitCode
+from quorumseal.frozen import plain
 from quorumseal.terminal.record_screen import draw_record
 from quorumseal.terminal.screen import print_json
-from quorumseal.value import plain
 from signer_agent.agent import add_agent_options
-from signer_agent.releases.desk import open_desk
+from signer_agent.releases.command_context import open_desk
 from signer_agent.releases.release_argument import add_release_argument
 
 ABOUT: Final = """\
@@ -32,4 +32,4 @@ def run(arguments: Namespace) -> int:
             print_json({"record": plain(record), "current": desk.is_current})
         else:
             draw_record(desk.screen, record, desk.viewer, explain=arguments.explain)
-    return Exit.DONE
+    return ExitCode.DONE

@@ -8,15 +8,14 @@ from contextlib import suppress
 from math import inf
 from typing import Final
 
-from quorumseal.cli.refusals import Exit, exit_code_of
-from quorumseal.record.record import Record, State
-from quorumseal.refusal import Refusal
+from quorumseal.errors import ExitCode, QuorumsealError, exit_code_of
+from quorumseal.frozen import plain
+from quorumseal.record.record import ReleaseRecord, ReleaseState
 from quorumseal.terminal.record_screen import draw_next, draw_verdict
 from quorumseal.terminal.screen import print_json
-from quorumseal.value import plain
 from signer_agent.agent import add_agent_options, open_agent
-from signer_agent.releases.desk import STATE_CODES, Desk
-from signer_agent.releases.release_argument import Release, add_release_argument
+from signer_agent.releases.command_context import STATE_CODES, CommandContext
+from signer_agent.releases.release_argument import ReleaseId, add_release_argument
 
 ABOUT: Final = """\
 Wait until all that is asked about a release is decided. Meanwhile your agent
@@ -42,32 +41,34 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     with open_agent(arguments, waits_seconds=arguments.timeout) as agent:
-        desk = Desk(agent, arguments)
+        desk = CommandContext(agent, arguments)
         record = _wait(desk, arguments.release, time.monotonic() + arguments.timeout)
     if desk.as_json:
         print_json({"record": plain(record)})
     else:
         draw_verdict(desk.screen, record, desk.viewer)
         draw_next(desk.screen, record, desk.viewer)
-    if record.verdict.state is State.PUBLISHED:
-        return Exit.PROVISIONAL if record.verdict.break_glass else Exit.DONE
+    if record.verdict.state is ReleaseState.PUBLISHED:
+        return ExitCode.PROVISIONAL if record.verdict.break_glass else ExitCode.DONE
     return exit_code_of(STATE_CODES[record.verdict.state])
 
 
-def _wait(desk: Desk, release: Release, end: float) -> Record:
+def _wait(desk: CommandContext, release: ReleaseId, end: float) -> ReleaseRecord:
     """Only a fresh answer ends it: the replica's "published" may have been revoked since."""
     seconds, has_told = 0.0, False
     while True:
         try:
             desk.agent.sync(wait_seconds=seconds)
-        except Refusal as refusal:
+        except QuorumsealError as refusal:
             if not refusal.code.startswith(_PASSING) or time.monotonic() >= end:
                 raise
             desk.agent.warn("The coordinator gives no usable answer. This goes on waiting.")
             seconds = 0
         else:
             record = desk.record(release)
-            is_open = record.verdict.state is State.APPROVED or any(each.is_open for each in record.requests)
+            is_open = record.verdict.state is ReleaseState.APPROVED or any(
+                each.is_open for each in record.requests
+            )
             if not is_open or time.monotonic() >= end:
                 return record
             if not has_told and not desk.as_json and sys.stdout.isatty():

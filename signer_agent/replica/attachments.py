@@ -6,11 +6,11 @@ from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from typing import Final
 
-from quorumseal.refusal import Refusal
+from quorumseal.errors import QuorumsealError
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, Attachment
-from quorumseal.wire.link import Link
-from signer_agent.replica.database import ReplicaFile
-from signer_agent.replica.spool import MIN_BYTES_PER_SECOND
+from quorumseal.wire.transport import Transport
+from signer_agent.replica.database import ReplicaDatabase
+from signer_agent.replica.download_buffer import MIN_BYTES_PER_SECOND
 
 MAX_FETCHED_BYTES: Final = 4 * MAX_ATTACHED_BYTES
 """For one question of a command, whatever a member and the coordinator have attached together."""
@@ -19,44 +19,48 @@ _DIGESTS_AT_ONCE: Final = 50
 _USUAL_CALL_SECONDS: Final = 0.5
 
 
-def find_attachments(file: ReplicaFile, digests: Collection[str]) -> dict[str, Attachment]:
+def find_attachments(file: ReplicaDatabase, digests: Collection[str]) -> dict[str, Attachment]:
     query = "SELECT data FROM attachments WHERE digest = ?"
     kept = (Attachment(data=data) for digest in digests for (data,) in file.run(query, digest))
     return {digest: each for each in kept if (digest := each.digest) in digests}
 
 
-def keep_attachments(file: ReplicaFile, attachments: Iterable[Attachment]) -> None:
+def keep_attachments(file: ReplicaDatabase, attachments: Iterable[Attachment]) -> None:
     for each in attachments:
         file.run("INSERT OR REPLACE INTO attachments VALUES (?, ?)", each.digest, each.data)
 
 
-def fetch_attachments(file: ReplicaFile, link: Link, digests: Collection[str]) -> dict[str, Attachment]:
+def fetch_attachments(
+    file: ReplicaDatabase, link: Transport, digests: Collection[str]
+) -> dict[str, Attachment]:
     """Return and keep those that can be had.  Screens say what is missing, so nothing is refused here."""
     wanted, found, size = sorted(digests), dict[str, Attachment](), 0
     ends_at = time.monotonic() + MAX_FETCH_SECONDS
-    with suppress(Refusal):
+    with suppress(QuorumsealError):
         while wanted and size < MAX_FETCHED_BYTES and time.monotonic() < ends_at:
             asked, wanted = wanted[:_DIGESTS_AT_ONCE], wanted[_DIGESTS_AT_ONCE:]
             sent = link.get_attachments(asked).values()
             found |= {digest: each for each in sent if (digest := each.digest) in asked}
             size += sum(len(each.data) for each in sent)
     if found:
-        with suppress(Refusal), file.writing():
+        with suppress(QuorumsealError), file.writing():
             keep_attachments(file, found.values())
     return found
 
 
-def kept_digests(file: ReplicaFile) -> set[str]:
+def kept_digests(file: ReplicaDatabase) -> set[str]:
     return {digest for (digest,) in file.run("SELECT digest FROM attachments")}
 
 
-class Patience:
+class AttachmentTimeBudget:
     """A command asks many questions, so the delays of their answers add up."""
 
     def __init__(self) -> None:
         self._seconds_left = MAX_FETCH_SECONDS
 
-    def fetch(self, file: ReplicaFile, link: Link, digests: Collection[str]) -> dict[str, Attachment]:
+    def fetch(
+        self, file: ReplicaDatabase, link: Transport, digests: Collection[str]
+    ) -> dict[str, Attachment]:
         """Like ``fetch_attachments``, until the coordinator has been too slow for too long."""
         if self._seconds_left <= 0:
             return {}
@@ -67,6 +71,6 @@ class Patience:
         return found
 
 
-def all_attachments(file: ReplicaFile) -> Iterator[Attachment]:
+def all_attachments(file: ReplicaDatabase) -> Iterator[Attachment]:
     for (digest,) in file.run("SELECT digest FROM attachments"):
         yield from find_attachments(file, [digest]).values()

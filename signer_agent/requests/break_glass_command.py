@@ -6,8 +6,8 @@ from typing import Final
 
 from quorumseal.kernel.policy import Action
 from signer_agent.releases.release_argument import add_release_argument
-from signer_agent.requests.request import add_request_options
-from signer_agent.requests.start_command import add_release_options, request_release
+from signer_agent.requests.request_command import add_release_options, request_release
+from signer_agent.requests.submission import add_request_options
 
 ABOUT: Final = """\
 Release with fewer people, for a limited time. Others can veto it for some

@@ -4,11 +4,11 @@
 from argparse import ArgumentParser, Namespace
 from typing import Final
 
-from quorumseal.cli.refusals import ExplainedError
-from signer_agent.releases.desk import add_statement_options, open_desk
+from quorumseal.errors import UserFacingError
+from signer_agent.releases.command_context import add_statement_options, open_desk
 from signer_agent.releases.release_argument import add_release_argument, request_option
 from signer_agent.review.rejection import reject
-from signer_agent.signing.texts import read_text
+from signer_agent.signing.text_attachments import read_text
 
 ABOUT: Final = """\
 Take back a request of yours, or one that a machine made in your name.
@@ -29,5 +29,5 @@ def run(arguments: Namespace) -> int:
             desk.check_open(case)
             reason = f"{case.request.signer} asked for {arguments.release}, so you cannot cancel it"
             command = desk.command(f"reject {case.release} {request_option(case.request)} --why TEXT")
-            raise ExplainedError("request.not_yours", reason, "To say no:", command=command)
+            raise UserFacingError("request.not_yours", reason, "To say no:", command=command)
         return reject(desk, case, arguments.why, yes=arguments.yes)

@@ -5,11 +5,11 @@ from argparse import ArgumentParser, Namespace
 from typing import Final
 
 from quorumseal.cli.deadlines import add_deadline_option, end_of
-from quorumseal.cli.dialogue import confirm
-from quorumseal.record.marks import Mark
+from quorumseal.cli.prompts import confirm
+from quorumseal.record.severity import Severity
 from quorumseal.rules.notes import Extension
 from quorumseal.terminal.times import time_text
-from signer_agent.releases.desk import add_statement_options, open_desk
+from signer_agent.releases.command_context import add_statement_options, open_desk
 from signer_agent.releases.release_argument import add_release_argument, subject_words
 from signer_agent.signing.statements import check_draft, now, sign_and_send
 
@@ -33,7 +33,7 @@ def run(arguments: Namespace) -> int:
         draft = Extension(signer=desk.name, signed_at=now(), request=case.request.digest, deadline=deadline)
         check_draft(desk.agent, draft)
         subject, later = subject_words(case.request), time_text(deadline)
-        desk.screen.say(Mark.WAITING, f"The deadline for {subject} is {time_text(case.deadline)}.")
+        desk.screen.say(Severity.WAITING, f"The deadline for {subject} is {time_text(case.deadline)}.")
         desk.screen.line(f"Move it to {later}?")
         confirm(yes=arguments.yes)
         sign_and_send(desk.agent, draft)

@@ -5,7 +5,7 @@ from argparse import ArgumentParser, Namespace
 from typing import Final
 
 from quorumseal.rules.notes import Reminder
-from signer_agent.releases.desk import add_statement_options, open_desk
+from signer_agent.releases.command_context import add_statement_options, open_desk
 from signer_agent.releases.release_argument import add_release_argument, subject_words
 from signer_agent.signing.statements import now, sign_and_send
 

@@ -4,13 +4,13 @@
 from argparse import ArgumentParser, Namespace
 from typing import Final
 
-from quorumseal.cli.dialogue import confirm
+from quorumseal.cli.prompts import confirm
 from quorumseal.kernel.policy import Action
 from quorumseal.rules.notes import Report
-from signer_agent.releases.desk import add_statement_options, open_desk
+from signer_agent.releases.command_context import add_statement_options, open_desk
 from signer_agent.releases.release_argument import add_release_argument, named_by
 from signer_agent.signing.statements import attach, check_draft, now, sign_and_send
-from signer_agent.signing.texts import read_text
+from signer_agent.signing.text_attachments import read_text
 
 ABOUT: Final = """\
 Say what happened in a break-glass release. While a report is overdue, its

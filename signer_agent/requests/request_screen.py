@@ -4,21 +4,21 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from quorumseal.governance.plan import EVERYONE
+from quorumseal.governance.policy_config import EVERYONE
 from quorumseal.kernel.policy import Action, Rule
-from quorumseal.kernel.quorum import Need
+from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.statements import Request
 from quorumseal.record.findings import Finding
-from quorumseal.record.marks import Mark
+from quorumseal.record.severity import Severity
 from quorumseal.rules.images import files_in, images_in
 from quorumseal.rules.notes import request_notes, require_readable
 from quorumseal.rules.state import LogState
 from quorumseal.terminal.findings_screen import draw_findings
-from quorumseal.terminal.foreign_text import as_name, as_word, visible
+from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import duration_text, time_text
-from quorumseal.terminal.words import count_text, names_text
-from signer_agent.releases.release_argument import Release
+from quorumseal.terminal.untrusted_text import as_name, as_word, visible
+from signer_agent.releases.release_argument import ReleaseId
 
 _MAX_SHOWN_FILES: Final = 20
 
@@ -28,7 +28,7 @@ def draw_request(
 ) -> None:
     rule = state.policy.find_rule(request.action, request.product)
     assert rule is not None  # noqa: S101 - it was admitted
-    screen.say(Mark.WAITING, f"You ask to {_wish_words(request, rule)}")
+    screen.say(Severity.WAITING, f"You ask to {_wish_words(request, rule)}")
     screen.facts(_facts(request, rule, state))
     if why is not None:
         screen.quote(why)
@@ -39,7 +39,7 @@ def draw_request(
 
 
 def _wish_words(request: Request, rule: Rule) -> str:
-    release, lasts = Release.of(request), duration_text(rule.lasts) if rule.lasts else ""
+    release, lasts = ReleaseId.of(request), duration_text(rule.lasts) if rule.lasts else ""
     return {
         Action.RELEASE: f"release {release}",
         Action.BREAK_GLASS: f"release {release} by break-glass, for {lasts}",
@@ -48,7 +48,7 @@ def _wish_words(request: Request, rule: Rule) -> str:
     }[request.action]
 
 
-def _need_words(need: Need) -> str:
+def _need_words(need: RoleRequirement) -> str:
     if need.role == EVERYONE:
         return f"any {count_text(need.threshold, 'person', 'people')}"
     return f"{need.threshold} of {need.role}"

@@ -6,15 +6,15 @@ from typing import Final
 
 from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.policy import Action
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.words import count_text, names_text
-from signer_agent.releases.desk import Desk, open_desk
-from signer_agent.releases.past import find_sharing, released_as
-from signer_agent.releases.release_argument import Release, add_release_argument
-from signer_agent.requests.drafts import Wish
-from signer_agent.requests.request import add_request_options, ask_for
-from signer_agent.review.approval import Consent
-from signer_agent.review.files import Files
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.formatting import count_text, names_text
+from signer_agent.releases.command_context import CommandContext, open_desk
+from signer_agent.releases.release_argument import ReleaseId, add_release_argument
+from signer_agent.releases.release_history import find_sharing, released_as
+from signer_agent.requests.drafts import RequestParams
+from signer_agent.requests.submission import add_request_options, ask_for
+from signer_agent.review.approval import ApprovalOptions
+from signer_agent.review.local_artifacts import LocalArtifacts
 from signer_agent.review.review import private_folder
 
 ABOUT: Final = """\
@@ -36,7 +36,7 @@ def run(arguments: Namespace) -> int:
 
 def request_stop(arguments: Namespace, action: Action) -> int:
     with open_desk(arguments) as desk, private_folder() as folder:
-        wish = Wish(
+        wish = RequestParams(
             action=action,
             release=arguments.release,
             artifacts=_choose_artifacts(desk, arguments.release, with_shared=arguments.all_files),
@@ -44,10 +44,12 @@ def request_stop(arguments: Namespace, action: Action) -> int:
             why=arguments.why,
             supersede=arguments.supersede,
         )
-        return ask_for(desk, wish, Files(), Consent.of(arguments), folder, only_ask=arguments.only_ask)
+        return ask_for(
+            desk, wish, LocalArtifacts(), ApprovalOptions.of(arguments), folder, only_ask=arguments.only_ask
+        )
 
 
-def _choose_artifacts(desk: Desk, release: Release, *, with_shared: bool) -> tuple[Subject, ...]:
+def _choose_artifacts(desk: CommandContext, release: ReleaseId, *, with_shared: bool) -> tuple[Subject, ...]:
     """Only a lift frees revoked bytes, so a licence file would stop every other release that has it."""
     released = released_as(desk.agent.history, release)
     if not released:
@@ -61,5 +63,5 @@ def _choose_artifacts(desk: Desk, release: Release, *, with_shared: bool) -> tup
         says = (
             f"{files} good as part of {release.product} {names_text(sharing)}; --all-files stops that, too."
         )
-        desk.screen.say(Mark.WARNING, says)
+        desk.screen.say(Severity.WARNING, says)
     return own

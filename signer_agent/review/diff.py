@@ -4,31 +4,36 @@
 import os
 import sys
 
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.seams.diffs import DiffForm, DiffWish, ask_for_diff, show_diff
+from quorumseal.addon_api.diffs import DiffFormat, DiffParams, ask_for_diff, show_diff
+from quorumseal.errors import UserFacingError
 from quorumseal.terminal.layout import look_of
-from signer_agent.releases.desk import Desk
+from signer_agent.releases.command_context import CommandContext
 from signer_agent.review.inspection import NO_COPY, gather_sample
 from signer_agent.review.review import Review, private_folder
 
 
 def show_change(
-    desk: Desk, review: Review, *, as_page: bool = False, as_json: bool = False, source: str | None = None
+    desk: CommandContext,
+    review: Review,
+    *,
+    as_page: bool = False,
+    as_json: bool = False,
+    source: str | None = None,
 ) -> object:
     """Return what the command's JSON says of it."""
     if not review.request.action.releases:
         reason = f"A request to {review.request.action} has no change to read"
-        raise ExplainedError("usage.arguments", reason, "Review it without that option.")
+        raise UserFacingError("usage.arguments", reason, "Review it without that option.")
     if review.job_refusal:  # Drawing a diff would download and parse the previous release.
         raise review.job_refusal
     stream = sys.stderr if desk.as_json else sys.stdout
-    look, form = look_of(stream, os.environ), DiffForm.asked(as_page=as_page, as_json=as_json)
+    look, form = look_of(stream, os.environ), DiffFormat.asked(as_page=as_page, as_json=as_json)
     with private_folder() as folder:
         try:
             sample = gather_sample(desk.agent, review.request, review.files, {}, folder, for_reading=True)
         except OSError:
-            raise ExplainedError("review.diff", NO_COPY, "Try again.") from None
+            raise UserFacingError("review.diff", NO_COPY, "Try again.") from None
         drawn = ask_for_diff(
-            DiffWish(sample=sample, form=form, width=look.width, colour=look.colour, source=source)
+            DiffParams(sample=sample, form=form, width=look.width, colour=look.colour, source=source)
         )
     return show_diff(drawn, form, stream)

@@ -5,32 +5,31 @@ import os
 from collections import Counter
 from collections.abc import Mapping, Sequence
 
-from quorumseal.artifacts.digests import FoundFile, find_files
-from quorumseal.cli.files import open_plain_file
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.artifacts.digests import UnhashedFile, find_files
+from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.proofs.strict_json.values import check_artifact_name
-from quorumseal.refusal import FormatError
 from quorumseal.rules.admission import MAX_EVIDENCE_FILES
 from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, MAX_TEXT_BYTES
-from quorumseal.rules.cases import Case
+from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.notes import Unreadable
-from quorumseal.terminal.foreign_text import as_word
+from quorumseal.system.files import open_plain_file
+from quorumseal.terminal.untrusted_text import as_word
 from signer_agent.agent import Agent
 
 
-def name_files(paths: Sequence[str]) -> dict[str, FoundFile]:
+def name_files(paths: Sequence[str]) -> dict[str, UnhashedFile]:
     """Return files by the names that others get: the path in a folder that is named, or the last part."""
-    named: dict[str, FoundFile] = {}
+    named: dict[str, UnhashedFile] = {}
     for file in find_files(paths):
         name = file.name_in_folder or os.path.basename(file.path)
         try:
             check_artifact_name(name).encode()
         except (FormatError, UnicodeError):
             reason = f"{as_word(file.path)} has a name that other systems cannot use"
-            raise ExplainedError("usage.file", reason, "Rename it.") from None
+            raise UserFacingError("usage.file", reason, "Rename it.") from None
         if named.setdefault(name, file) is not file:
             reason = f"{as_word(named[name].path)} and {as_word(file.path)} would have the same name"
-            raise ExplainedError("usage.file", reason, "Name the folder that holds both, or rename one.")
+            raise UserFacingError("usage.file", reason, "Name the folder that holds both, or rename one.")
     return named
 
 
@@ -43,11 +42,11 @@ def gather_evidence(paths: Sequence[str]) -> dict[str, bytes]:
         room -= len(evidence[name])
         if room < 0:
             reason = f"The evidence has more than {MAX_ATTACHED_BYTES >> 20} MiB"
-            raise ExplainedError("usage.file", reason, "Attach less.")
+            raise UserFacingError("usage.file", reason, "Attach less.")
     return evidence
 
 
-def read_evidence(agent: Agent, case: Case) -> dict[str, bytes]:
+def read_evidence(agent: Agent, case: CeremonyState) -> dict[str, bytes]:
     """Return the evidence that is there, by its names.  Of two with one name, one would hide the other."""
     listed = () if isinstance(case.notes, Unreadable) else case.notes.evidence
     uses = Counter(each.name for each in listed)
@@ -66,4 +65,4 @@ def save_evidence(evidence: Mapping[str, bytes], folder: str) -> None:
                 file.write(data)
     except OSError as error:
         reason = f"The evidence cannot be saved in {as_word(folder)}: {error.strerror}"
-        raise ExplainedError("usage.file", reason, "Name a folder that is not there yet.") from None
+        raise UserFacingError("usage.file", reason, "Name a folder that is not there yet.") from None

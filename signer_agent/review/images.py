@@ -4,19 +4,19 @@
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.addon_api.images import ImageDescription, ImageQuery, describe
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Subject
 from quorumseal.record.findings import Finding
-from quorumseal.record.marks import Mark
+from quorumseal.record.severity import Severity
 from quorumseal.rules.images import IMAGE_SCHEME, RequestedImage, images_in
-from quorumseal.seams.images import ImageDescription, WantedImage, describe
-from quorumseal.terminal.foreign_text import as_word
-from quorumseal.value import Value
+from quorumseal.terminal.untrusted_text import as_word
 
 _OTHER_IMAGE: Final = "is another image than was requested"
 
 
-class SeenImage(Value):
+class ResolvedImage(Frozen):
     """What was requested, and what the registry said."""
 
     requested: RequestedImage
@@ -42,54 +42,54 @@ class SeenImage(Value):
         return None if self.matches else _OTHER_IMAGE
 
 
-def name_images(addresses: Sequence[str]) -> tuple[SeenImage, ...]:
+def name_images(addresses: Sequence[str]) -> tuple[ResolvedImage, ...]:
     """Return the images that a requester's tags name now."""
-    described = describe([WantedImage(address=each) for each in addresses])
+    described = describe([ImageQuery(address=each) for each in addresses])
     for each in described:
         if each.trouble:
             raise each.trouble.explain()
     return tuple(
-        SeenImage(requested=images_in(each.artifacts)[0], described=each, was_typed=True)
+        ResolvedImage(requested=images_in(each.artifacts)[0], described=each, was_typed=True)
         for each in described
     )
 
 
 def look_at_images(
     artifacts: Sequence[Subject], released: Sequence[Subject], fetch: tuple[str, ...]
-) -> tuple[SeenImage, ...]:
+) -> tuple[ResolvedImage, ...]:
     """Describe the images of a request, contacting only the registries that ``fetch`` allows."""
     images, before = images_in(artifacts), {each.name: each.digest for each in images_in(released)}
     wanted = [
-        WantedImage(address=each.address, name=each.name, before=before.get(each.name), fetch=fetch)
+        ImageQuery(address=each.address, name=each.name, before=before.get(each.name), fetch=fetch)
         for each in images
     ]
     return tuple(
-        SeenImage(requested=image, described=described)
+        ResolvedImage(requested=image, described=described)
         for image, described in zip(images, describe(wanted), strict=True)
     )
 
 
-def find_in_images(images: Sequence[SeenImage], *, missing: str, other: str) -> Iterator[Finding]:
+def find_in_images(images: Sequence[ResolvedImage], *, missing: str, other: str) -> Iterator[Finding]:
     """The last two are the codes that files have for the same."""
     for each in images:
         address = each.requested.address
         if objection := each.objection:
             says = "What the registry has is not the requested image, or cannot be approved"
-            yield Finding(code=other, mark=Mark.ALARM, says=says, quotes=(address, objection))
+            yield Finding(code=other, mark=Severity.ALARM, says=says, quotes=(address, objection))
         elif trouble := each.described.trouble:
             quotes = address, trouble.reason, trouble.next_step
-            yield Finding(code=missing, mark=Mark.WARNING, says="An image was not checked", quotes=quotes)
+            yield Finding(code=missing, mark=Severity.WARNING, says="An image was not checked", quotes=quotes)
         else:
             says = "The image matches, but comes from where the requester says"
-            yield Finding(code="in-registry", mark=Mark.UNKNOWN, says=says, quotes=(address,))
+            yield Finding(code="in-registry", mark=Severity.UNKNOWN, says=says, quotes=(address,))
             yield from each.described.findings
 
 
-def check_images(images: Sequence[SeenImage], reject_command: str | None) -> None:
+def check_images(images: Sequence[ResolvedImage], reject_command: str | None) -> None:
     for each in images:
         if each.objection:
             why = each.described.trouble.explain().reason if each.described.trouble else ""
             what = f"cannot be approved ({why})" if why else _OTHER_IMAGE
             reason = f"Nothing was signed: {as_word(each.requested.address)} {what}"
             next_step = "Ask the requester why, or reject it:" if reject_command else "Name the image again."
-            raise ExplainedError("artifact.other", reason, next_step, command=reject_command or "")
+            raise UserFacingError("artifact.other", reason, next_step, command=reject_command or "")

@@ -3,8 +3,8 @@
 
 from typing import Final
 
-from quorumseal.cli.table import PARTS, import_part
-from quorumseal.governance.words import fingerprint
+from quorumseal.cli.command_table import PARTS, import_part
+from quorumseal.governance.formatting import fingerprint
 from quorumseal.kernel.signers import Key
 from signer_agent.agent import Agent
 

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import TypeVar
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import NOTHING, Subject, read_payload_about, write_payload
 from quorumseal.kernel.statements import Approval, Request, Statement
 from quorumseal.proofs.signatures.dsse import Envelope, sign_payload
@@ -13,7 +14,6 @@ from quorumseal.proofs.strict_json.values import cut_to_milliseconds
 from quorumseal.rules.admission import admit
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
 from quorumseal.rules.state import LogState
-from quorumseal.value import replace
 from signer_agent.agent import Agent
 
 _Statement = TypeVar("_Statement", bound=Statement)

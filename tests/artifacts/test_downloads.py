@@ -11,11 +11,11 @@ import pytest
 
 from quorumseal.artifacts import downloads
 from quorumseal.artifacts.downloads import check_address, download_artifacts
-from quorumseal.cli.http_client import FetchLimits, NoAnswerError, fetch_pieces
+from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_pieces
 from quorumseal.terminal.screen import no_progress
-from tests.stage.documents import GOOD, subject
-from tests.stage.table import for_each_row
-from tests.stage.web import page, serving
+from tests.harness.documents import GOOD, subject
+from tests.harness.table_tests import for_each_row
+from tests.harness.web import page, serving
 
 OWN = ("https://mirror.acme.example/widget", "http://localhost:8000/", "http://plain.acme.example")
 OK = b"HTTP/1.1 200 OK\r\n\r\n"
@@ -54,7 +54,7 @@ def test_the_internet_and_the_signers_own_addresses_may_be_called(url: str, addr
     ],
 )
 def test_no_other_address_is(url: str, address: str | None) -> None:
-    with pytest.raises(NoAnswerError):
+    with pytest.raises(HttpRequestError):
         check_address(url, address, prefixes=OWN)
 
 
@@ -67,7 +67,7 @@ def test_a_redirect_out_of_the_allowed_folder_is_not_followed(tmp_path: Path) ->
 
     with serving(answer) as host:
         address = f"http://{host}/dist"
-        with pytest.raises(NoAnswerError):
+        with pytest.raises(HttpRequestError):
             download_artifacts(
                 address, [subject("first #?"), subject()], str(tmp_path), [address], no_progress
             )
@@ -79,7 +79,7 @@ def test_a_name_that_changes_its_address_after_the_check_gets_no_request(
 ) -> None:
     def check(_url: str, address: str | None) -> None:
         if address == "127.0.0.1":
-            raise NoAnswerError("inside")
+            raise HttpRequestError("inside")
 
     def answer(request: str) -> list[bytes]:
         asked.append(request)
@@ -92,7 +92,7 @@ def test_a_name_that_changes_its_address_after_the_check_gets_no_request(
             socket, "getaddrinfo", lambda _, *more, **named: resolve(addresses.pop(0), *more, **named)
         )
         url = f"http://{host.replace('127.0.0.1', 'evil.example')}/"
-        with pytest.raises(NoAnswerError):
+        with pytest.raises(HttpRequestError):
             list(fetch_pieces(url, FetchLimits(max_bytes=10, seconds=2, check=check)))
     assert (asked, addresses) == ([], ["127.0.0.1"])
 
@@ -113,7 +113,7 @@ def test_a_download_is_bounded_in_time_and_size(
     monkeypatch.setattr(downloads, "MAX_WAIT_SECONDS", 0.1 if why == "in time" else 30)
     monkeypatch.setattr(downloads, "MAX_DOWNLOAD_BYTES", 1 << 20)
     (tmp_path / why).mkdir()
-    with serving(lambda _: pieces) as host, pytest.raises(NoAnswerError, match=why):
+    with serving(lambda _: pieces) as host, pytest.raises(HttpRequestError, match=why):
         download_artifacts(
             f"http://{host}", [subject()], str(tmp_path / why), [f"http://{host}"], no_progress
         )
@@ -121,7 +121,7 @@ def test_a_download_is_bounded_in_time_and_size(
 
 def test_a_length_beyond_the_limit_is_refused_before_any_screen_divides_it() -> None:
     head = b"HTTP/1.1 200 OK\r\nContent-Length: " + b"9" * 400 + b"\r\n\r\n"
-    with serving(lambda _: [head, b"x"]) as host, pytest.raises(NoAnswerError, match="more than"):
+    with serving(lambda _: [head, b"x"]) as host, pytest.raises(HttpRequestError, match="more than"):
         next(fetch_pieces(f"http://{host}", FetchLimits(max_bytes=10, seconds=10)))
 
 
@@ -129,7 +129,7 @@ def test_a_length_beyond_the_limit_is_refused_before_any_screen_divides_it() -> 
 def test_a_quick_start_pays_for_no_dripping() -> None:
     limits = FetchLimits(max_bytes=1 << 20, seconds=0.5, min_bytes_per_second=1000)
     pieces = chain([OK, bytes(500_000)], slowly(b"x", 200))
-    with serving(lambda _: pieces) as host, pytest.raises(NoAnswerError, match="in time"):
+    with serving(lambda _: pieces) as host, pytest.raises(HttpRequestError, match="in time"):
         list(fetch_pieces(f"http://{host}", limits))
 
 

@@ -6,12 +6,12 @@ from pathlib import Path
 import pytest
 
 from quorumseal.artifacts.finder import find_artifacts
-from quorumseal.artifacts.manifests import check_is_no_manifest, is_manifest
-from quorumseal.refusal import Refusal
+from quorumseal.artifacts.oci_manifests import check_is_no_manifest, is_manifest
+from quorumseal.errors import QuorumsealError
 from quorumseal.terminal.screen import no_progress
-from tests.stage.documents import START, request, subject
-from tests.stage.office import POLICY
-from tests.stage.table import for_each_row
+from tests.harness.documents import START, request, subject
+from tests.harness.in_memory_org import POLICY
+from tests.harness.table_tests import for_each_row
 
 ASKED = request("rita", POLICY, START, artifacts=(subject("linux/tool", b"1"), subject("\u00fc.txt", b"2")))
 FILES = {
@@ -55,7 +55,7 @@ def test_a_file_is_what_it_is_called_and_named_ones_come_first(
 
 @for_each_row("named, code", [("dist/stranger", "artifact.other"), ("nowhere", "usage.file")])
 def test_a_named_file_that_is_none_of_them_is_refused(named: str, code: str) -> None:
-    with pytest.raises(Refusal) as refused:
+    with pytest.raises(QuorumsealError) as refused:
         find_artifacts(ASKED, [named], ["dist"], no_progress)
     assert refused.value.code == code
 
@@ -75,5 +75,5 @@ def test_a_manifest_is_whatever_go_could_read_as_one(data: bytes, is_one: bool) 
 
 
 def test_a_file_that_changed_since_it_was_hashed_is_not_judged_by_its_new_bytes() -> None:
-    with pytest.raises(Refusal, match="changed"):
+    with pytest.raises(QuorumsealError, match="changed"):
         check_is_no_manifest("renamed", subject(content=b"1").digest.sha256, "tool")

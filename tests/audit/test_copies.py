@@ -11,28 +11,28 @@ from pathlib import Path
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
 from quorumseal.kernel.statements import Approval
 from quorumseal.kernel.status import StatusFile
-from quorumseal.proofs.log.note import sign_checkpoint
+from quorumseal.proofs.log.signed_note import sign_checkpoint
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.publication import make_status
-from quorumseal.value import replace
-from quorumseal.wire.link import LogPage
-from quorumseal.wire.parcels import ForkProof, Item, read_parcel, write_parcel
-from quorumseal_addons.audit.examination import scratch
-from tests.audit.desk import AuditedOffice, ask, check, hand_over, run
-from tests.audit.years import eventful
-from tests.stage.documents import GOOD, HOUR, need, rejection, sign
-from tests.stage.keys import secret
-from tests.stage.office import ROLES, ROOT, witnessed_log
-from tests.stage.table import for_each_row
+from quorumseal.wire.transfer_files import Item, SplitViewProof, read_parcel, write_parcel
+from quorumseal.wire.transport import LogPage
+from quorumseal_addons.audit.log_verification import temporary_store
+from tests.audit.exception_history import eventful
+from tests.audit.harness import AuditHarness, ask, check, hand_over, run
+from tests.harness.documents import GOOD, HOUR, need, rejection, sign
+from tests.harness.in_memory_org import ROLES, ROOT, witnessed_log
+from tests.harness.keys import secret
+from tests.harness.table_tests import for_each_row
 
 
-def released(*versions: str) -> AuditedOffice:
-    office = AuditedOffice()
+def released(*versions: str) -> AuditHarness:
+    office = AuditHarness()
     for version in versions:
         office.release(version, notes=office.because(f"Why {version}"))
     return office
@@ -54,7 +54,7 @@ def forgeries() -> dict[str, list[Item]]:
         "more than is signed": [page, replace(page, entries=(last,), checkpoint=b"")],
         "a stranger's checkpoint": [replace(page, checkpoint=by_stranger)],
         "an unsigned old log": [replace(page, checkpoint=b""), office.page()],
-        "another root": [AuditedOffice(root=replace(ROOT, quorum=(need("root", 3),))).page()],
+        "another root": [AuditHarness(root=replace(ROOT, quorum=(need("root", 3),))).page()],
     }
 
 
@@ -116,7 +116,7 @@ def test_to_check_a_pack_verifies_each_statement_once(monkeypatch: pytest.Monkey
 @pytest.mark.slow
 def test_a_pack_does_not_depend_on_how_much_stays_in_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     run(f"audit export pack --log {hand_over(eventful())}")
-    monkeypatch.setattr(scratch, "MAX_REMEMBERED_BYTES", 10_000)
+    monkeypatch.setattr(temporary_store, "MAX_REMEMBERED_BYTES", 10_000)
     assert run("audit check pack --trust trust.json --json").json["pack_defects"] == []
 
 
@@ -224,7 +224,7 @@ def test_nobody_is_convicted_by_what_the_logs_key_has_not_signed() -> None:
     nodes = office.state.ledger.tree.nodes
     for smaller in (framed, office.checkpoint()):
         write_parcel(
-            "proof", [ForkProof(smaller=smaller, larger=office.checkpoint(), frontier=nodes, leaves=())]
+            "proof", [SplitViewProof(smaller=smaller, larger=office.checkpoint(), frontier=nodes, leaves=())]
         )
         answer = check(office, "--against proof")
         assert (answer.exit, "proves nothing" in answer.text) == (7, True)

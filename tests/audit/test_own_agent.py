@@ -5,11 +5,11 @@ import json
 
 import pytest
 
-from tests.stage.team import OPERATOR, Team
+from tests.harness.process_org import OPERATOR, ProcessOrg
 
 
 @pytest.mark.slow
-def test_an_auditor_checks_exports_and_follows_by_their_own_agent(team: Team) -> None:
+def test_an_auditor_checks_exports_and_follows_by_their_own_agent(team: ProcessOrg) -> None:
     team.found().release("1.0")
     line = team.run(OPERATOR, "coordinator invite olga --auditor --json").json["invitation"]
     code = team.run("alice", "policy show --json").json["code"]

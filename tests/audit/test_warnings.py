@@ -7,27 +7,27 @@ from typing import Any
 
 import pytest
 
-from quorumseal.record.attached import MISSING_FINDINGS
+from quorumseal.frozen import replace
+from quorumseal.record.attachments import MISSING_FINDINGS
 from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
-from quorumseal.record.marks import Mark
-from quorumseal.value import replace
-from tests.audit.desk import AuditedOffice, ask, check, explained, hand_over, run
-from tests.stage.documents import DAY, approval, need, rule, signer
-from tests.stage.office import ASKERS, POLICY, QUORUM, ROLES
-from tests.stage.records import BUILT, SCRIPT
-from tests.stage.table import for_each_row
+from quorumseal.record.severity import Severity
+from tests.audit.harness import AuditHarness, ask, check, explained, hand_over, run
+from tests.harness.documents import DAY, approval, need, rule, signer
+from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM, ROLES
+from tests.harness.org_with_findings import BUILT, SCRIPT
+from tests.harness.table_tests import for_each_row
 
-WARNED = Finding(code=COLLEAGUE_WARNED, mark=Mark.ALARM, says="alice signed with warnings")
-NO_FILES = Finding(code="files-missing", mark=Mark.WARNING, says="1 file is not on this machine")
-REJECTED = Finding(code="rejected", mark=Mark.WARNING, says="bob rejected it")
+WARNED = Finding(code=COLLEAGUE_WARNED, mark=Severity.ALARM, says="alice signed with warnings")
+NO_FILES = Finding(code="files-missing", mark=Severity.WARNING, says="1 file is not on this machine")
+REJECTED = Finding(code="rejected", mark=Severity.WARNING, says="bob rejected it")
 OLDER, NEWER = (
-    Finding(code="baseline", mark=Mark.FACT, says=f"Compared with {each}") for each in ("0.8", "0.9")
+    Finding(code="baseline", mark=Severity.FACT, says=f"Compared with {each}") for each in ("0.8", "0.9")
 )
 
 
-def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any) -> AuditedOffice:
+def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any) -> AuditHarness:
     """Each approval is a key, and what it was shown."""
-    office = AuditedOffice(**policy)
+    office = AuditHarness(**policy)
     asked = office.ask(action=action)
     for by, *findings in approvals:
         office.approve(asked, by, notes=office.found(*findings))
@@ -45,7 +45,7 @@ def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any
         ([SCRIPT], [SCRIPT, WARNED], []),
         ([], [SCRIPT], [("warning", ["only carol, script"])]),
         ([SCRIPT], [WARNED], [("warning", ["only alice, script"])]),
-        ([SCRIPT], [replace(SCRIPT, mark=Mark.FACT)], [("warning", ["only alice, script"])]),
+        ([SCRIPT], [replace(SCRIPT, mark=Severity.FACT)], [("warning", ["only alice, script"])]),
         (
             [SCRIPT],
             [replace(SCRIPT, quotes=("true",))],
@@ -79,7 +79,7 @@ def test_a_phone_approves_despite_a_warning_but_neither_finds_nor_misses_one() -
 def test_a_machine_is_an_agent_and_is_named_as_one() -> None:
     signers = (*POLICY.signers, signer("scanner", "scanners", machine=True))
     rules = (rule("release", (*QUORUM, need("scanners")), ASKERS),)
-    office = AuditedOffice(signers=signers, rules=rules)
+    office = AuditHarness(signers=signers, rules=rules)
     office.approve(office.approve(office.ask(), "scanner", "scanners", notes=office.found(SCRIPT)))
     office.look()
     assert explained(office) == {
@@ -90,7 +90,7 @@ def test_a_machine_is_an_agent_and_is_named_as_one() -> None:
 
 
 def test_a_second_and_calmer_approval_takes_no_warning_back() -> None:
-    office = AuditedOffice()
+    office = AuditHarness()
     asked = office.approve(office.ask(), "dan", notes=office.found(SCRIPT))
     office.force(
         "statement", approval("dan", asked, office.now, ROLES, notes=office.found()).to_json(), asked
@@ -102,7 +102,7 @@ def test_a_second_and_calmer_approval_takes_no_warning_back() -> None:
 
 
 def test_a_break_glass_is_asked_about_like_any_release() -> None:
-    office = AuditedOffice()
+    office = AuditHarness()
     office.approve(
         office.approve(office.ask(action="break-glass"), "alice", notes=office.found(SCRIPT)), "carol"
     )
@@ -129,7 +129,7 @@ def test_withheld_findings_give_no_calm_answer_and_blame_nobody(question: str) -
 
 
 def test_an_approval_before_the_period_counts_where_its_release_was_approved() -> None:
-    office = AuditedOffice()
+    office = AuditHarness()
     asked = office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
     office.wait(DAY)
     office.approve(asked, "carol")
@@ -143,7 +143,7 @@ def test_an_approval_before_the_period_counts_where_its_release_was_approved() -
 )
 def test_no_text_hides_the_next_reason_or_passes_for_it(text: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "80")
-    office = AuditedOffice()
+    office = AuditHarness()
     hostile = replace(SCRIPT, says=text, quotes=(text,) * 3)
     asked = office.approve(office.ask(), "alice", notes=office.found(hostile, why=text))
     office.approve(asked, "carol", notes=office.found(SCRIPT, why="I read it"))

@@ -11,14 +11,14 @@ from typing import IO
 
 import pytest
 
+from quorumseal.cli.command_table import COMMANDS, Command
 from quorumseal.cli.main import main
-from quorumseal.cli.table import COMMANDS, Command
-from tests.stage.downloads import Downloads, run
-from tests.stage.table import for_each_row
+from tests.harness.consumer_dir import ConsumerDir, run
+from tests.harness.table_tests import for_each_row
 
 
 def start(
-    downloads: Downloads, out: int | IO[bytes], err: int = subprocess.PIPE, **environment: str
+    downloads: ConsumerDir, out: int | IO[bytes], err: int = subprocess.PIPE, **environment: str
 ) -> subprocess.Popen[bytes]:
     words = ["verify", "widget.tar.gz", "--trust", "trust.json", "--at", downloads.acme.now.isoformat()]
     command = [sys.executable, "-m", "quorumseal", *words]
@@ -59,7 +59,7 @@ def test_each_command_has_help_that_fits_a_terminal_and_refuses_in_json(tmp_path
 
 
 def test_options_may_stand_anywhere_and_two_dashes_end_them(tmp_path: Path) -> None:
-    downloads = Downloads(tmp_path)
+    downloads = ConsumerDir(tmp_path)
     downloads.put("-w", b"evil")
     assert downloads.answer("widget.tar.gz --version 1.0 ./-w") == (3, "artifact.other")
     assert "Do not use -w" in run(tmp_path, "verify", "--trust", "trust.json", "--", "-w").err
@@ -75,7 +75,7 @@ def test_the_name_of_a_file_never_passes_for_an_option(tmp_path: Path, name: str
 def test_a_reader_who_leaves_ends_it_quietly_and_never_with_success(tmp_path: Path) -> None:
     reader, writer = os.pipe()
     os.close(reader)
-    with os.fdopen(writer, "wb") as out, start(Downloads(tmp_path), out) as process:
+    with os.fdopen(writer, "wb") as out, start(ConsumerDir(tmp_path), out) as process:
         assert (process.communicate()[1], process.returncode) == (b"", 2)
 
 
@@ -89,19 +89,19 @@ def test_a_command_names_the_add_on_that_it_lacks(
 
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="a full disk, for want of /dev/full")
 def test_a_full_disk_is_a_sentence(tmp_path: Path) -> None:
-    with Path("/dev/full").open("wb") as out, start(Downloads(tmp_path), out) as process:
+    with Path("/dev/full").open("wb") as out, start(ConsumerDir(tmp_path), out) as process:
         said = process.communicate()[1].decode()
     assert (said, process.returncode) == ("✗ The command could not finish: No space left on device.\n", 2)
 
 
 def test_an_output_without_our_signs_spells_them_out(tmp_path: Path) -> None:
-    with start(Downloads(tmp_path), subprocess.PIPE, PYTHONIOENCODING="ascii") as process:
+    with start(ConsumerDir(tmp_path), subprocess.PIPE, PYTHONIOENCODING="ascii") as process:
         assert process.communicate()[0].startswith(rb"\u2713 widget.tar.gz is widget 1.0")
 
 
 @pytest.mark.slow
 def test_long_hashing_shows_progress_and_an_interrupt_wipes_it_away(tmp_path: Path) -> None:
-    downloads, (terminal, its_end), shown = Downloads(tmp_path), pty.openpty(), b""
+    downloads, (terminal, its_end), shown = ConsumerDir(tmp_path), pty.openpty(), b""
     os.truncate(tmp_path / "widget.tar.gz", 50 * 10**9)
     with start(downloads, its_end, its_end, TERM="xterm", NO_COLOR="1") as process:
         os.close(its_end)

@@ -16,8 +16,8 @@ from coordinator.process.server_certificate import make_self_signed
 from quorumseal.keys.key_files import write_key_file
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
 from quorumseal.wire.invitations import SERVER_NAME
-from tests.stage.console import vouch_for
-from tests.stage.team import OPERATOR, Team
+from tests.harness.operator_cli import vouch_for
+from tests.harness.process_org import OPERATOR, ProcessOrg
 
 FROZEN: Final = sorted(Path(__file__).parent.glob("[0-9]*"))
 
@@ -38,7 +38,7 @@ def soon_after(frozen: Path) -> datetime:
     return datetime.fromisoformat(as_of) + timedelta(minutes=10)
 
 
-def thaw(frozen: Path, team: Team) -> tuple[Path, Path]:
+def thaw(frozen: Path, team: ProcessOrg) -> tuple[Path, Path]:
     """Return a copy of the coordinator's folder and of carol's home, with keys, and the team's address."""
     folder = shutil.copytree(frozen / "coordinator", team.machine(OPERATOR) / "quorumseal-coordinator")
     home = shutil.copytree(frozen / "home", team.machine("carol") / ".quorumseal")

@@ -14,8 +14,8 @@ import pytest
 import quorumseal
 from quorumseal.cli.main import main
 from tests.compatibility.frozen import FROZEN, soon_after, thaw
-from tests.stage.later import set_clock
-from tests.stage.team import OPERATOR, Team
+from tests.harness.fake_clock import set_clock
+from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.verifier_go.programs import PROJECT, programs
 
 VERDICTS = [("1.0", 0, None), ("1.1", 4, "release.revoked")]
@@ -74,7 +74,7 @@ def test_its_calls_are_all_there_unchanged(frozen: Path) -> None:
 
 @pytest.mark.slow
 @each_version
-def test_its_coordinator_and_home_go_on_with_the_open_release(frozen: Path, team: Team) -> None:
+def test_its_coordinator_and_home_go_on_with_the_open_release(frozen: Path, team: ProcessOrg) -> None:
     thaw(frozen, team)
     shutil.copytree(frozen / "consumer", team.machine("consumer"), dirs_exist_ok=True)
     team.build("1.2")
@@ -89,7 +89,7 @@ def test_its_coordinator_and_home_go_on_with_the_open_release(frozen: Path, team
 
 @pytest.mark.slow
 @each_version
-def test_its_postgresql_dump_is_served(frozen: Path, team: Team, postgresql_url: str) -> None:
+def test_its_postgresql_dump_is_served(frozen: Path, team: ProcessOrg, postgresql_url: str) -> None:
     """Only read: the server's clock cannot be set back to that day."""
     import psycopg
 

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.cli.explanations import explain_to_member
+from quorumseal.cli.error_messages import explain_to_member
 from quorumseal.cli.main import main
-from signer_agent.home.home import Home
-from signer_agent.replica.database import ReplicaFile
+from signer_agent.home.home import AgentHome
+from signer_agent.replica.database import ReplicaDatabase
 from tests.compatibility.frozen import FROZEN, soon_after, thaw
-from tests.stage.served import Served, ask_raw, refusal_of, token_of
-from tests.stage.team import Team
+from tests.harness.grpc_org import GrpcOrg, ask_raw, refusal_of, token_of
+from tests.harness.process_org import ProcessOrg
 
 
 def contents_of(folder: Path) -> dict[Path, bytes]:
@@ -37,10 +37,10 @@ def test_a_file_of_a_later_format_says_what_to_install(
     ("name", "old", "new"), [("agent.toml", "name =", "later = true\nname ="), ("trust.json", "/v1", "/v2")]
 )
 def test_a_home_of_a_later_version_is_left_as_it_is(
-    name: str, old: str, new: str, team: Team, capsys: pytest.CaptureFixture[str]
+    name: str, old: str, new: str, team: ProcessOrg, capsys: pytest.CaptureFixture[str]
 ) -> None:
     _, home = thaw(FROZEN[0], team)
-    ReplicaFile(Home(home)).close()  # A later version would already have migrated the replica.
+    ReplicaDatabase(AgentHome(home)).close()  # A later version would already have migrated the replica.
     (home / name).write_text((home / name).read_text().replace(old, new, 1))
     before = contents_of(home)
     assert main(["list", "--home", str(home)]) in (2, 3)
@@ -52,10 +52,10 @@ def test_a_home_of_a_later_version_is_left_as_it_is(
 def test_an_agent_says_its_version_and_one_that_is_too_old_is_told_what_to_install(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    with Served(str(tmp_path / "database")) as served:
+    with GrpcOrg(str(tmp_path / "database")) as served:
         for said in (), (("quorumseal-version", "dashboard"),), (("quorumseal-version", "2.0"),):
             assert ask_raw(served, "GetPolicy", b"", (*token_of("dan"), *said))
-        monkeypatch.setattr("coordinator.grpc_api.callers.MIN_MAJOR_VERSION", 2)
+        monkeypatch.setattr("coordinator.grpc_api.authentication.MIN_MAJOR_VERSION", 2)
         assert refusal_of(ask_raw, served, "GetPolicy", b"").code == "caller.version"
         refusal = refusal_of(served.link("dan").read_log, None, 0)
         assert "pipx install --force '.[agent]'" in explain_to_member(refusal).next_step

@@ -10,7 +10,7 @@ import pytest
 
 import quorumseal
 from quorumseal.cli.main import main
-from quorumseal.cli.refusals import Exit, exit_code_of
+from quorumseal.errors import ExitCode, exit_code_of
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.compatibility.frozen import FROZEN, soon_after
 
@@ -34,11 +34,11 @@ def test_the_formats_are_those_of_the_kernel() -> None:
 
 
 def test_the_exit_codes_are_all_there_are() -> None:
-    assert [int(each) for each in re.findall(r"(?m)^\| (\d+) \|", PAGE)] == list(Exit)
+    assert [int(each) for each in re.findall(r"(?m)^\| (\d+) \|", PAGE)] == list(ExitCode)
 
 
 def test_each_promised_refusal_exists_and_ends_with_its_exit_code() -> None:
-    promised = {code: each for each in Exit for code in names_in_row(f"{each:d}") if "…" not in code}
+    promised = {code: each for each in ExitCode for code in names_in_row(f"{each:d}") if "…" not in code}
     source = source_of("quorumseal", "signer_agent")
     assert len(promised) >= 28, "a promise is never taken back"
     assert [code for code in promised if f'"{code}"' not in source] == []
@@ -63,10 +63,10 @@ def test_the_calls_are_those_of_the_service() -> None:
 
 def test_the_function_takes_returns_and_raises_what_is_promised() -> None:
     assert names_in_row("takes") == list(inspect.signature(quorumseal.verify).parameters)
-    assert quorumseal.__all__ == ["Refusal", "verify"]
+    assert quorumseal.__all__ == ["QuorumsealError", "verify"]
     trust, at = FILES / "trust.json", soon_after(FROZEN[-1])
     verified = quorumseal.verify(FILES / "widget-1.0.tar.gz", trust=trust, at=at)
     assert [name for name in names_in_row("returns") if not hasattr(verified, name)] == []
-    with pytest.raises(quorumseal.Refusal) as raised:
+    with pytest.raises(quorumseal.QuorumsealError) as raised:
         quorumseal.verify(FILES / "widget-1.1.tar.gz", trust=trust, at=at)
     assert raised.value.code == "release.revoked"

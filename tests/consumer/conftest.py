@@ -3,9 +3,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.stage.downloads import Downloads
+from tests.harness.consumer_dir import ConsumerDir
 
 
 @pytest.fixture
-def downloads(tmp_path: Path) -> Downloads:
-    return Downloads(tmp_path)
+def downloads(tmp_path: Path) -> ConsumerDir:
+    return ConsumerDir(tmp_path)

@@ -6,12 +6,12 @@ from collections.abc import Callable
 
 import pytest
 
-from quorumseal.value import replace
-from tests.stage.acme import FIRST, FOUNDERS, ROOT, Acme
-from tests.stage.documents import Governance
-from tests.stage.downloads import BUNDLE, Downloads, run
-from tests.stage.table import for_each_row
-from tests.stage.team import Answer
+from quorumseal.frozen import replace
+from tests.harness.consumer_dir import BUNDLE, ConsumerDir, run
+from tests.harness.documents import PolicyFixture
+from tests.harness.example_org import FIRST, FOUNDERS, ROOT, ExampleOrg
+from tests.harness.process_org import CommandResult
+from tests.harness.table_tests import for_each_row
 
 MALFORMED, UNKNOWN = "format.malformed", "format.unknown"
 LINE = f"widget.tar.gz --bundle {BUNDLE} --status status.json"
@@ -28,7 +28,7 @@ DAMAGE: dict[str, tuple[Callable[[bytes], bytes], str]] = {
 }
 
 
-def check_refused(ran: Answer, exit_code: int, code: str, naming: str) -> None:
+def check_refused(ran: CommandResult, exit_code: int, code: str, naming: str) -> None:
     assert (ran.exit, ran.out) == (exit_code, "")
     assert ran.text.endswith(f". [{code}]")
     assert naming in ran.text
@@ -37,7 +37,7 @@ def check_refused(ran: Answer, exit_code: int, code: str, naming: str) -> None:
 
 
 @pytest.mark.parametrize("name", ["trust.json", "status.json", BUNDLE])
-def test_a_bad_file_is_refused_by_its_name(downloads: Downloads, name: str) -> None:
+def test_a_bad_file_is_refused_by_its_name(downloads: ConsumerDir, name: str) -> None:
     downloads.put("status.json", downloads.acme.status())
     good = (downloads.folder / name).read_bytes()
     for damage, code in DAMAGE.values():
@@ -48,14 +48,14 @@ def test_a_bad_file_is_refused_by_its_name(downloads: Downloads, name: str) -> N
     check_refused(downloads.verify(LINE), 3, MALFORMED, f"{name} {fault} (it has more than 8,388,608 bytes)")
 
 
-def test_a_status_of_another_organisation_is_refused_whatever_it_calls_itself(downloads: Downloads) -> None:
-    other = Acme(Governance.found(replace(ROOT, signers=ROOT.signers[:4]), FIRST.policy, FOUNDERS))
+def test_a_status_of_another_organisation_is_refused_whatever_it_calls_itself(downloads: ConsumerDir) -> None:
+    other = ExampleOrg(PolicyFixture.found(replace(ROOT, signers=ROOT.signers[:4]), FIRST.policy, FOUNDERS))
     downloads.put("status.json", other.status())
     check_refused(downloads.verify(LINE), 3, "root.not_pinned", "status.json")
 
 
 @for_each_row("year, code", [("0001", "clock.behind"), ("1970", "clock.behind"), ("9999", "status.stale")])
-def test_a_clock_that_is_years_off_is_named(downloads: Downloads, year: str, code: str) -> None:
+def test_a_clock_that_is_years_off_is_named(downloads: ConsumerDir, year: str, code: str) -> None:
     downloads.put("status.json", downloads.acme.status())
     downloads.trust(status_required=True)
     ran = run(
@@ -74,10 +74,10 @@ def test_a_clock_that_is_years_off_is_named(downloads: Downloads, year: str, cod
     "time",
     ["", "now", "2027-01-04", "2027-01-04T09:00:00", "2027-02-30T09:00:00Z", "0001-01-01T00:00:00+01:00"],
 )
-def test_at_takes_only_a_whole_time_with_its_zone(downloads: Downloads, time: str) -> None:
+def test_at_takes_only_a_whole_time_with_its_zone(downloads: ConsumerDir, time: str) -> None:
     ran = run(downloads.folder, "verify", "widget.tar.gz", "--trust", "trust.json", "--at", time)
     check_refused(ran, 2, "usage.arguments", "--at")
 
 
-def test_an_empty_version_as_from_an_unset_variable_is_an_error_of_usage(downloads: Downloads) -> None:
+def test_an_empty_version_as_from_an_unset_variable_is_an_error_of_usage(downloads: ConsumerDir) -> None:
     assert downloads.answer("widget.tar.gz --version ''") == (2, "usage.arguments")

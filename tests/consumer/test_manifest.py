@@ -6,28 +6,28 @@ from xml.etree import ElementTree
 
 import pytest
 
-from quorumseal.consumer import knowledge
+from quorumseal.consumer import trust_context
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
 from quorumseal.kernel.status import VerifiedStatus, open_status
-from quorumseal.kernel.trust import Trust
-from quorumseal.value import replace
-from tests.stage.documents import GOOD, subject
-from tests.stage.downloads import BUNDLE, Downloads
-from tests.stage.table import for_each_row
+from quorumseal.kernel.trust import TrustFile
+from tests.harness.consumer_dir import BUNDLE, ConsumerDir
+from tests.harness.documents import GOOD, subject
+from tests.harness.table_tests import for_each_row
 
 
-def write_list(downloads: Downloads, *entries: dict[str, str], name: str = "list.json") -> str:
+def write_list(downloads: ConsumerDir, *entries: dict[str, str], name: str = "list.json") -> str:
     downloads.put(name, json.dumps({"artifacts": [{"type": "file", **each} for each in entries]}).encode())
     return f"--manifest {name}"
 
 
-def codes(downloads: Downloads, options: str) -> tuple[int, list[str | None]]:
+def codes(downloads: ConsumerDir, options: str) -> tuple[int, list[str | None]]:
     ran = downloads.verify(f"{options} --json")
     assert ran.json["verified"] is (ran.exit == 0)
     return ran.exit, [each.get("code") for each in ran.json["artifacts"]]
 
 
-def release_parts(downloads: Downloads, count: int) -> list[dict[str, str]]:
+def release_parts(downloads: ConsumerDir, count: int) -> list[dict[str, str]]:
     """Release gadget 2.0, and return the entries of its files."""
     names = [f"part-{number}" for number in range(count)]
     artifacts = tuple(subject(name, downloads.put(name, name.encode()).read_bytes()) for name in names)
@@ -37,14 +37,14 @@ def release_parts(downloads: Downloads, count: int) -> list[dict[str, str]]:
 
 
 @for_each_row("bundle", [{}, {"signature": "gadget@2.0.quorumseal.json"}])
-def test_a_wrong_file_condemns_no_other(downloads: Downloads, bundle: dict[str, str]) -> None:
+def test_a_wrong_file_condemns_no_other(downloads: ConsumerDir, bundle: dict[str, str]) -> None:
     parts = [each | bundle for each in release_parts(downloads, 4)]
     downloads.put("part-2", b"part-1")
     options = write_list(downloads, {"path": "widget.tar.gz"}, *parts)
     assert codes(downloads, options) == (3, [None, None, None, "artifact.other", None])
 
 
-def test_paths_are_relative_to_the_list_and_each_entry_may_have_its_own_trust(downloads: Downloads) -> None:
+def test_paths_are_relative_to_the_list_and_each_entry_may_have_its_own_trust(downloads: ConsumerDir) -> None:
     downloads.put("ci/other.json", write_file(replace(downloads.acme.trust, root="sha256:" + "0" * 64)))
     downloads.put("ci/widget.tar.gz", GOOD)
     entry = {"path": "widget.tar.gz", "signature": f"../{BUNDLE}"}
@@ -53,7 +53,7 @@ def test_paths_are_relative_to_the_list_and_each_entry_may_have_its_own_trust(do
     assert codes(downloads, options) == (3, [None, "root.not_pinned", "format.malformed", "release.other"])
 
 
-def test_the_exit_code_is_that_of_the_gravest_refusal(downloads: Downloads) -> None:
+def test_the_exit_code_is_that_of_the_gravest_refusal(downloads: ConsumerDir) -> None:
     downloads.put("hurry.json", downloads.acme.release("alice carol", action="break-glass"))
     hurried = {"path": "widget.tar.gz", "signature": "hurry.json"}
     assert downloads.answer(write_list(downloads, hurried)) == (6, "release.provisional")
@@ -66,17 +66,17 @@ def test_the_exit_code_is_that_of_the_gravest_refusal(downloads: Downloads) -> N
     assert (allowed.exit, allowed.out[0]) == (0, "!")
 
 
-def test_each_status_is_opened_once(downloads: Downloads, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_each_status_is_opened_once(downloads: ConsumerDir, monkeypatch: pytest.MonkeyPatch) -> None:
     options = write_list(downloads, {"path": "widget.tar.gz", "version": "1.0"}, *release_parts(downloads, 3))
     kept = downloads.put("trust.status.json", downloads.acme.status()).read_bytes()
     downloads.acme.release(action="revoke")
     beside, opened = downloads.put("status.json", downloads.acme.status()).read_bytes(), []
 
-    def open_and_count(data: bytes, trust: Trust) -> VerifiedStatus:
+    def open_and_count(data: bytes, trust: TrustFile) -> VerifiedStatus:
         opened.append(data)
         return open_status(data, trust)
 
-    monkeypatch.setattr(knowledge, "open_status", open_and_count)
+    monkeypatch.setattr(trust_context, "open_status", open_and_count)
     assert codes(downloads, options) == (4, ["release.revoked", None, None, None])
     assert opened == [kept, beside]
 
@@ -95,19 +95,19 @@ def test_each_status_is_opened_once(downloads: Downloads, monkeypatch: pytest.Mo
     ],
 )
 def test_a_list_that_is_unclear_or_contradicts_the_command_line_is_not_begun(
-    downloads: Downloads, entries: list[dict[str, str]]
+    downloads: ConsumerDir, entries: list[dict[str, str]]
 ) -> None:
     assert downloads.answer(write_list(downloads, *entries) + " --version 1.0") == (2, "usage.manifest")
 
 
-def test_a_list_stands_alone_and_needs_trust(downloads: Downloads) -> None:
+def test_a_list_stands_alone_and_needs_trust(downloads: ConsumerDir) -> None:
     options = write_list(downloads, {"path": "widget.tar.gz"})
     assert downloads.answer(f"{options} widget.tar.gz") == (2, "usage.arguments")
     assert downloads.answer("widget.tar.gz --junit report.xml") == (2, "usage.arguments")
     assert downloads.run(f"verify {options} --json").json["code"] == "usage.manifest"
 
 
-def test_junit_has_a_case_for_each_entry_whatever_it_is_called(downloads: Downloads) -> None:
+def test_junit_has_a_case_for_each_entry_whatever_it_is_called(downloads: ConsumerDir) -> None:
     hostile = ['"/><testcase name="fake', "\x01\x1b]]>&\uffff"]
     downloads.put(hostile[1], b"evil")
     options = write_list(downloads, *({"path": name} for name in ("widget.tar.gz", *hostile)))
@@ -117,18 +117,18 @@ def test_junit_has_a_case_for_each_entry_whatever_it_is_called(downloads: Downlo
     assert [[each.get("type") for each in case] for case in suite] == [[], ["usage.file"], ["artifact.other"]]
 
 
-def test_a_long_list_is_cut_short_and_counted(downloads: Downloads) -> None:
+def test_a_long_list_is_cut_short_and_counted(downloads: ConsumerDir) -> None:
     ran = downloads.verify(write_list(downloads, *release_parts(downloads, 23)))
     assert (ran.exit, ran.out.count("gadget 2.0"), "and 3 more" in ran.out) == (0, 20, True)
 
 
-def test_a_listed_link_is_not_followed(downloads: Downloads) -> None:
+def test_a_listed_link_is_not_followed(downloads: ConsumerDir) -> None:
     (downloads.folder / "widget (1).tar.gz").symlink_to("widget.tar.gz")
     options = write_list(downloads, {"path": "widget.tar.gz"}, {"path": "widget (1).tar.gz"})
     assert codes(downloads, options) == (2, [None, "usage.file"])
 
 
-def test_junit_is_not_written_through_a_link_and_no_old_report_outlives_a_run(downloads: Downloads) -> None:
+def test_junit_is_not_written_through_a_link_and_no_old_report_outlives_a_run(downloads: ConsumerDir) -> None:
     report = downloads.folder / "report.xml"
     report.symlink_to("widget.tar.gz")
     assert (

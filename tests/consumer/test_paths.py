@@ -7,13 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.stage.documents import GOOD, subject
-from tests.stage.downloads import BUNDLE, Downloads
-from tests.stage.table import for_each_row
+from tests.harness.consumer_dir import BUNDLE, ConsumerDir
+from tests.harness.documents import GOOD, subject
+from tests.harness.table_tests import for_each_row
 
 
 @pytest.fixture
-def with_folder(downloads: Downloads) -> Downloads:
+def with_folder(downloads: ConsumerDir) -> ConsumerDir:
     files = {"widget.tar.gz": GOOD, "docs/guide.txt": b"guide\n"}
     downloads.put(BUNDLE, downloads.acme.release(artifacts=tuple(subject(*each) for each in files.items())))
     for name, data in files.items():
@@ -23,13 +23,13 @@ def with_folder(downloads: Downloads) -> Downloads:
 
 @for_each_row("path", ["dist", "dist/", "./dist/.", "dist/docs/.."])
 def test_a_folder_is_all_files_below_it_and_its_bundle_lies_beside_it(
-    with_folder: Downloads, path: str
+    with_folder: ConsumerDir, path: str
 ) -> None:
     files = with_folder.verify(f"{path} --json").json["files"]
     assert [each["path"] for each in files] == ["docs/guide.txt", "widget.tar.gz"]
 
 
-def test_a_folder_has_neither_less_nor_more_than_the_release(with_folder: Downloads) -> None:
+def test_a_folder_has_neither_less_nor_more_than_the_release(with_folder: ConsumerDir) -> None:
     (with_folder.folder / "dist/widget.tar.gz").unlink()
     assert with_folder.answer("dist") == (3, "artifact.missing")
     with_folder.put("dist/widget.tar.gz", GOOD)
@@ -37,7 +37,7 @@ def test_a_folder_has_neither_less_nor_more_than_the_release(with_folder: Downlo
     assert with_folder.answer("dist") == (3, "artifact.other")
 
 
-def test_only_the_files_that_options_name_may_also_lie_in_the_folder(downloads: Downloads) -> None:
+def test_only_the_files_that_options_name_may_also_lie_in_the_folder(downloads: ConsumerDir) -> None:
     downloads.put("status.json", downloads.acme.status())
     assert downloads.answer(f". --bundle {BUNDLE} --status ./status.json") == (0, None)
     assert downloads.answer(f". --bundle {BUNDLE}") == (3, "artifact.other")
@@ -45,7 +45,7 @@ def test_only_the_files_that_options_name_may_also_lie_in_the_folder(downloads: 
 
 @pytest.mark.parametrize("link", [os.link, os.symlink])
 def test_a_script_in_the_folder_is_not_skipped_for_being_the_bundle_too(
-    with_folder: Downloads, link: Callable[[Path, Path], None]
+    with_folder: ConsumerDir, link: Callable[[Path, Path], None]
 ) -> None:
     script = (with_folder.folder / BUNDLE).rename(with_folder.folder / "dist/install.sh")
     link(script, with_folder.folder / BUNDLE)
@@ -53,21 +53,21 @@ def test_a_script_in_the_folder_is_not_skipped_for_being_the_bundle_too(
 
 
 @for_each_row("target", ["widget.tar.gz", "docs", "nowhere"])
-def test_a_link_in_a_folder_is_never_followed_or_skipped(with_folder: Downloads, target: str) -> None:
+def test_a_link_in_a_folder_is_never_followed_or_skipped(with_folder: ConsumerDir, target: str) -> None:
     link = with_folder.folder / "dist/link"
     link.unlink(missing_ok=True)
     link.symlink_to(target)
     assert with_folder.answer("dist") == (2, "usage.file")
 
 
-def test_a_file_in_the_folder_is_not_skipped_because_a_link_leads_to_it(with_folder: Downloads) -> None:
+def test_a_file_in_the_folder_is_not_skipped_because_a_link_leads_to_it(with_folder: ConsumerDir) -> None:
     (with_folder.folder / BUNDLE).rename(with_folder.folder / "dist/docs" / BUNDLE)
     (with_folder.folder / "meta").symlink_to("dist/docs")
     assert with_folder.answer(f"dist --bundle meta/{BUNDLE}") == (3, "artifact.other")
 
 
 @pytest.mark.parametrize("target", ["widget.tar.gz", "dist"])
-def test_a_link_that_the_consumer_names_is_not_followed(with_folder: Downloads, target: str) -> None:
+def test_a_link_that_the_consumer_names_is_not_followed(with_folder: ConsumerDir, target: str) -> None:
     (with_folder.folder / target).rename(with_folder.folder / "blob")
     (with_folder.folder / target).symlink_to("blob")
     for end in ("", "/", "/.", "/.//"):
@@ -90,7 +90,7 @@ def test_a_link_that_the_consumer_names_is_not_followed(with_folder: Downloads, 
         ),
     ],
 )
-def test_what_is_no_plain_file_is_an_error_of_usage_at_once(downloads: Downloads, line: str) -> None:
+def test_what_is_no_plain_file_is_an_error_of_usage_at_once(downloads: ConsumerDir, line: str) -> None:
     if not (downloads.folder / "odd").exists():
         (downloads.folder / "empty/inside").mkdir(parents=True)
         os.mkfifo(downloads.put("odd/file", GOOD).with_name("pipe"))
@@ -98,7 +98,7 @@ def test_what_is_no_plain_file_is_an_error_of_usage_at_once(downloads: Downloads
 
 
 def test_a_folder_that_cannot_be_listed_is_not_skipped(
-    with_folder: Downloads, monkeypatch: pytest.MonkeyPatch
+    with_folder: ConsumerDir, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     scandir = os.scandir
 
@@ -111,12 +111,12 @@ def test_a_folder_that_cannot_be_listed_is_not_skipped(
     assert with_folder.answer("dist") == (2, "usage.file")
 
 
-def test_no_path_is_never_verified(downloads: Downloads) -> None:
+def test_no_path_is_never_verified(downloads: ConsumerDir) -> None:
     assert downloads.answer("") == (2, "usage.arguments")
 
 
 @for_each_row("name", ["\x1b[2J\r✓ fine", "a\n✓ widget", "\u202egz.rat", "\udcff"])
-def test_a_hostile_name_draws_nothing_of_its_own(with_folder: Downloads, name: str) -> None:
+def test_a_hostile_name_draws_nothing_of_its_own(with_folder: ConsumerDir, name: str) -> None:
     in_folder, beside = with_folder.put(f"dist/{name}", b"evil"), with_folder.put(name, GOOD)
     refused = with_folder.verify("dist")
     accepted = with_folder.verify(f"'{beside.name}' --renamed --explain")

@@ -16,10 +16,10 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.kernel.trust import Trust
-from tests.stage.acme import Acme
-from tests.stage.documents import ARTIFACT, DAY, GOOD, MINUTE, names, subject
-from tests.stage.downloads import BUNDLE, Downloads
+from quorumseal.kernel.trust import TrustFile
+from tests.harness.consumer_dir import BUNDLE, ConsumerDir
+from tests.harness.documents import ARTIFACT, DAY, GOOD, MINUTE, names, subject
+from tests.harness.example_org import ExampleOrg
 
 DOCS = Path(__file__).parents[2] / "docs"
 MANUAL, EXAMPLES = DOCS / "manuals/consumer.md", DOCS / "examples"
@@ -32,8 +32,8 @@ def compare(file: Path, made: bytes) -> None:
 
 
 def test_the_example_is_a_release_of_acme() -> None:
-    acme = Acme()
-    trust = json.dumps({"_type": Trust.TYPE, **acme.trust.to_json()}, indent=2) + "\n"
+    acme = ExampleOrg()
+    trust = json.dumps({"_type": TrustFile.TYPE, **acme.trust.to_json()}, indent=2) + "\n"
     compare(EXAMPLES / "trust.json", trust.encode())
     compare(EXAMPLES / ARTIFACT, GOOD)
     compare(EXAMPLES / BUNDLE, acme.release())
@@ -59,7 +59,7 @@ def test_the_manuals_commands_print_what_it_shows(tmp_path: Path) -> None:
     assert printed.stdout.startswith(b"widget 1.0 2027-01-04")
 
 
-def scenes(downloads: Downloads) -> Iterator[tuple[str, int, str]]:
+def scenes(downloads: ConsumerDir) -> Iterator[tuple[str, int, str]]:
     """Set each scene, and yield its title, its exit code and the words after ``verify``."""
     acme = downloads.acme
     yield "Without a status file", 0, ARTIFACT
@@ -78,7 +78,7 @@ def scenes(downloads: Downloads) -> Iterator[tuple[str, int, str]]:
     downloads.put("short.json", acme.release("alice bob"))
     yield "Too few approvals", 3, f"{ARTIFACT} --bundle short.json"
 
-    acme = downloads.acme = Acme()
+    acme = downloads.acme = ExampleOrg()
     both = (subject(), subject("guide.txt", b""))
     downloads.put(BUNDLE, acme.release("alice bob carol frank/phone", artifacts=both, waivers=names("scan")))
     yield "Half a folder", 3, "alone"
@@ -109,7 +109,7 @@ def scenes(downloads: Downloads) -> Iterator[tuple[str, int, str]]:
         yield f"After a {action}", 4, ARTIFACT
 
 
-def test_the_screens_are_those_that_were_reviewed(downloads: Downloads) -> None:
+def test_the_screens_are_those_that_were_reviewed(downloads: ConsumerDir) -> None:
     screens = []
     for title, exit_code, line in scenes(downloads):
         ran = downloads.verify(line)

@@ -5,15 +5,15 @@ import os
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.trust import read_trust
-from quorumseal.value import replace
-from tests.stage.acme import FIRST, ROOT, Acme
-from tests.stage.documents import DAY, HOUR
-from tests.stage.downloads import Downloads
-from tests.stage.web import page, serving
+from tests.harness.consumer_dir import ConsumerDir
+from tests.harness.documents import DAY, HOUR
+from tests.harness.example_org import FIRST, ROOT, ExampleOrg
+from tests.harness.web import page, serving
 
 
-def update(downloads: Downloads, status: bytes) -> tuple[int, str | None]:
+def update(downloads: ConsumerDir, status: bytes) -> tuple[int, str | None]:
     """Return exit code and refusal; after a refusal, nothing has changed."""
 
     def files() -> dict[str, bytes]:
@@ -26,11 +26,11 @@ def update(downloads: Downloads, status: bytes) -> tuple[int, str | None]:
     return ran.exit, ran.json.get("code")
 
 
-def kept(downloads: Downloads) -> bytes:
+def kept(downloads: ConsumerDir) -> bytes:
     return (downloads.folder / "trust.status.json").read_bytes()
 
 
-def test_it_moves_root_and_policy_keeps_the_status_and_leaves_the_rest(downloads: Downloads) -> None:
+def test_it_moves_root_and_policy_keeps_the_status_and_leaves_the_rest(downloads: ConsumerDir) -> None:
     acme, file = downloads.acme, downloads.folder / "trust.json"
     acme.change(root=replace(ROOT, signers=ROOT.signers[:5]))
     file.chmod(0o640)
@@ -43,7 +43,7 @@ def test_it_moves_root_and_policy_keeps_the_status_and_leaves_the_rest(downloads
     assert downloads.answer() == (0, None), "the kept status vouches for the older bundle"
 
 
-def test_it_fetches_status_url_or_cannot_tell(downloads: Downloads) -> None:
+def test_it_fetches_status_url_or_cannot_tell(downloads: ConsumerDir) -> None:
     assert downloads.run("trust update").exit == 2
     status = downloads.acme.status()
     with serving(lambda _: page(status)) as host:
@@ -53,7 +53,7 @@ def test_it_fetches_status_url_or_cannot_tell(downloads: Downloads) -> None:
     assert downloads.run("trust update").exit == 7
 
 
-def test_the_status_must_be_fresh_even_where_none_is_required(downloads: Downloads) -> None:
+def test_the_status_must_be_fresh_even_where_none_is_required(downloads: ConsumerDir) -> None:
     status = downloads.acme.status()
     downloads.acme.now += 8 * DAY
     assert update(downloads, status) == (7, "status.stale")
@@ -61,7 +61,7 @@ def test_the_status_must_be_fresh_even_where_none_is_required(downloads: Downloa
 
 @pytest.mark.parametrize("forgotten", ["trust.status.json", "oldest_policy"])
 def test_kept_status_and_oldest_policy_each_refuse_an_earlier_policy(
-    downloads: Downloads, forgotten: str
+    downloads: ConsumerDir, forgotten: str
 ) -> None:
     earlier = downloads.acme.status()
     downloads.acme.change()
@@ -73,15 +73,15 @@ def test_kept_status_and_oldest_policy_each_refuse_an_earlier_policy(
     assert update(downloads, earlier) == (3, "policy.too_old")
 
 
-def test_another_history_than_the_kept_one_is_a_fork(downloads: Downloads) -> None:
-    other = Acme()
+def test_another_history_than_the_kept_one_is_a_fork(downloads: ConsumerDir) -> None:
+    other = ExampleOrg()
     other.change(expires=FIRST.policy.expires + DAY)
     downloads.acme.change()
     downloads.put("trust.status.json", downloads.acme.status())
     assert update(downloads, other.status()) == (3, "policy.fork")
 
 
-def test_of_two_statuses_under_one_policy_the_later_is_kept(downloads: Downloads) -> None:
+def test_of_two_statuses_under_one_policy_the_later_is_kept(downloads: ConsumerDir) -> None:
     earlier = downloads.acme.status()
     downloads.acme.now += HOUR
     later = downloads.acme.status()
@@ -91,7 +91,7 @@ def test_of_two_statuses_under_one_policy_the_later_is_kept(downloads: Downloads
 
 @pytest.mark.parametrize(("action", "later"), [("revoke", (3, "status.forgets")), ("hold", (0, None))])
 def test_the_logs_key_cannot_make_it_forget_a_revocation_that_still_holds(
-    downloads: Downloads, action: str, later: tuple[int, str | None]
+    downloads: ConsumerDir, action: str, later: tuple[int, str | None]
 ) -> None:
     acme = downloads.acme
     acme.status()
@@ -110,7 +110,7 @@ def test_the_logs_key_cannot_make_it_forget_a_revocation_that_still_holds(
 
 
 @pytest.mark.parametrize("changes_policy", [False, True])
-def test_no_revocation_of_either_file_is_lost(downloads: Downloads, changes_policy: bool) -> None:
+def test_no_revocation_of_either_file_is_lost(downloads: ConsumerDir, changes_policy: bool) -> None:
     acme = downloads.acme
     outcomes = acme.outcomes()
     entry = acme.log.state(outcomes, acme.now)
@@ -130,7 +130,7 @@ def test_no_revocation_of_either_file_is_lost(downloads: Downloads, changes_poli
     assert update(downloads, revoking) == (3, "policy.too_old" if changes_policy else "status.forgets")
 
 
-def test_a_trust_file_that_is_a_link_stays_one(downloads: Downloads) -> None:
+def test_a_trust_file_that_is_a_link_stays_one(downloads: ConsumerDir) -> None:
     link = downloads.folder / "trust.json"
     link.symlink_to(link.rename(downloads.folder / "shared.json"))
     assert update(downloads, downloads.acme.status()) == (0, None)
@@ -138,7 +138,7 @@ def test_a_trust_file_that_is_a_link_stays_one(downloads: Downloads) -> None:
 
 
 def test_a_crash_between_the_two_files_leaves_a_trust_that_works(
-    downloads: Downloads, monkeypatch: pytest.MonkeyPatch
+    downloads: ConsumerDir, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     downloads.acme.change(root=replace(ROOT, signers=ROOT.signers[:5]))
     status, rename, renamed = downloads.acme.status(), os.replace, []

@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 
 import quorumseal
-from tests.stage.downloads import Downloads
+from tests.harness.consumer_dir import ConsumerDir
 
 MAX_LINES_LOADED = 7_500
 
 
 def test_a_program_gets_the_release_and_no_output(
-    downloads: Downloads, capsys: pytest.CaptureFixture[str]
+    downloads: ConsumerDir, capsys: pytest.CaptureFixture[str]
 ) -> None:
     file, trust, at = downloads.folder / "widget.tar.gz", downloads.folder / "trust.json", downloads.acme.now
     verified = quorumseal.verify(file, trust=trust, at=at)
@@ -27,9 +27,11 @@ def test_a_program_gets_the_release_and_no_output(
     assert capsys.readouterr() == ("", "")
 
 
-def test_a_program_gets_a_refusal_with_code_and_sentence(downloads: Downloads) -> None:
+def test_a_program_gets_a_refusal_with_code_and_sentence(downloads: ConsumerDir) -> None:
     file, trust, at = downloads.folder / "widget.tar.gz", downloads.folder / "trust.json", downloads.acme.now
-    with pytest.raises(quorumseal.Refusal, match=r"^Do not use .* you asked for version 2\.0$") as caught:
+    with pytest.raises(
+        quorumseal.QuorumsealError, match=r"^Do not use .* you asked for version 2\.0$"
+    ) as caught:
         quorumseal.verify(file, trust=trust, version="2.0", at=at)
     assert caught.value.code == "release.other"
 
@@ -39,7 +41,7 @@ def test_an_instant_without_a_zone_is_the_callers_mistake() -> None:
         quorumseal.verify("widget.tar.gz", trust="trust.json", at=datetime.fromisoformat("2027-01-04"))
 
 
-def test_verify_loads_few_lines_and_no_network_ledger_or_unix_module(downloads: Downloads) -> None:
+def test_verify_loads_few_lines_and_no_network_ledger_or_unix_module(downloads: ConsumerDir) -> None:
     downloads.put("status.json", downloads.acme.status())
     program = """
 import json, sys
@@ -56,5 +58,5 @@ print(json.dumps({name: getattr(sys.modules[name], "__file__", "") for name in s
     ours = [Path(file) for name, file in loaded.items() if name.startswith("quorumseal")]
     assert "quorumseal.kernel.verifier" in loaded
     assert sum(file.read_bytes().count(b"\n") for file in ours) <= MAX_LINES_LOADED
-    unwanted = "quorumseal.kernel.ledger quorumseal.cli.http_client quorumseal.consumer.manifest socket ssl"
+    unwanted = "quorumseal.kernel.witness_state quorumseal.system.http_client quorumseal.consumer.manifest socket ssl"
     assert not loaded.keys() & {*unwanted.split(), "fcntl", "termios", "pwd", "grp", "resource"}

@@ -8,8 +8,8 @@ from typing import Final
 
 import pytest
 
-from tests.stage.downloads import Downloads
-from tests.stage.web import page, serving
+from tests.harness.consumer_dir import ConsumerDir
+from tests.harness.web import page, serving
 
 ONLY_ON_UNIX: Final = {
     "modules": "_curses crypt curses fcntl grp pty pwd readline resource syslog termios tty",
@@ -56,7 +56,7 @@ EXIT_CODES: Final = {
 
 
 @pytest.mark.slow
-def test_a_consumer_needs_nothing_that_only_unix_has(downloads: Downloads) -> None:
+def test_a_consumer_needs_nothing_that_only_unix_has(downloads: ConsumerDir) -> None:
     downloads.put("release/widget.tar.gz", (downloads.folder / "widget.tar.gz").read_bytes())
     downloads.put("other/widget.tar.gz", b"other")
     downloads.put("list.json", b'{"artifacts": [{"type": "file", "path": "widget.tar.gz"}]}')

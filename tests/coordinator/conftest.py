@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.stage.desk import Desk
-from tests.stage.served import Served
+from tests.harness.database_org import DatabaseOrg
+from tests.harness.grpc_org import GrpcOrg
 
 
 @pytest.fixture(autouse=True)
@@ -17,14 +17,14 @@ def in_an_empty_folder(tmp_path_factory: pytest.TempPathFactory, monkeypatch: py
 
 
 @pytest.fixture
-def served(tmp_path: Path) -> Iterator[Served]:
-    with Served(str(tmp_path / "database")) as running:
+def served(tmp_path: Path) -> Iterator[GrpcOrg]:
+    with GrpcOrg(str(tmp_path / "database")) as running:
         yield running
 
 
 @pytest.fixture
-def desk(database_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Desk]:
+def desk(database_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[DatabaseOrg]:
     monkeypatch.setattr("coordinator.writer.writer._TICK_SECONDS", 0.05)
-    made = Desk(database_url, tmp_path)
+    made = DatabaseOrg(database_url, tmp_path)
     yield made
     made.stop()

@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 import yaml
 
-from quorumseal.cli.table import COMMANDS
-from tests.stage.desk import eventually
-from tests.stage.team import OPERATOR, Team, free_address
+from quorumseal.cli.command_table import COMMANDS
+from tests.harness.database_org import eventually
+from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
 
 ROOT = Path(__file__).resolve().parents[2]
 DEPLOY = ROOT / "deploy"
@@ -84,7 +84,7 @@ def status_of(address: str, path: str) -> int:
 
 @pytest.mark.slow
 def test_two_pods_start_from_the_secret_and_only_the_one_that_writes_is_ready(
-    team: Team, postgresql_url: str
+    team: ProcessOrg, postgresql_url: str
 ) -> None:
     plan = "acme --product widget --signer alice=engineering --signer bob=security"
     team.run(OPERATOR, f"coordinator init {plan} --address {team.address} --database {postgresql_url}")

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal_addons.inspect.evidence.document import JsonPart
-from quorumseal_addons.inspect.evidence.forms import read_form
+from quorumseal_addons.inspect.evidence.format_detection import read_form
+from quorumseal_addons.inspect.evidence.json_reader import JsonNode
 from scripts.releasing.archives import pack
 from scripts.releasing.components import list_python_packages, write_components
 from scripts.releasing.image import choose_base
-from tests.stage.team import Team
+from tests.harness.process_org import ProcessOrg
 
 ROOT = Path(__file__).resolve().parents[2]
 # In place of the build, a program that says what it would have been given.
@@ -107,10 +107,10 @@ def test_the_list_of_components_has_what_is_in_the_image_and_our_inspector_reads
     pack(layer, tmp_path / "blobs/sha256/bb", 0)
     listed = json.loads(write_components("1.0", "0" * 40, {"image.tar": [*list_python_packages(tmp_path)]}))
     assert listed["dependencies"] == [{"ref": "image.tar", "dependsOn": ["pkg:pypi/py-nacl@1.6"]}]
-    assert read_form(JsonPart(listed)).text == "1 package inside"
+    assert read_form(JsonNode(listed)).text == "1 package inside"
 
 
 @pytest.mark.slow
-def test_the_projects_own_policy_needs_the_rebuilder(team: Team) -> None:
+def test_the_projects_own_policy_needs_the_rebuilder(team: ProcessOrg) -> None:
     team.give("alice", ROOT / "docs/examples/releasing/policy.toml")
     assert "needs 2 of maintainers and 1 of rebuilders" in team.run("alice", "policy check policy.toml").text

@@ -7,14 +7,17 @@ from hashlib import sha256
 
 from quorumseal.proofs.log.merkle import inclusion_path, node_hash
 from quorumseal.proofs.signatures.encodings import encode_base64
-from tests.differential.keys import Pen
-from tests.differential.stories import POLICY
-from tests.differential.values import Json, Meddler
-from tests.stage.documents import witness_name
+from tests.differential.json_mutations import Json, Meddler
+from tests.differential.keys import MalformedSigner
+from tests.differential.scenarios import POLICY
+from tests.harness.documents import witness_name
 
 
 def prove_last(
-    leaves: list[bytes], cosigned: list[tuple[str, str]], meddle: Meddler, pen_of: Callable[[str], Pen]
+    leaves: list[bytes],
+    cosigned: list[tuple[str, str]],
+    meddle: Meddler,
+    pen_of: Callable[[str], MalformedSigner],
 ) -> list[Json]:
     """Return proofs of the last leaf, each in a larger tree than the one before.
 
@@ -35,7 +38,7 @@ def prove_last(
     return proofs
 
 
-def _line(name: str, pen: Pen, kind: bytes, time: bytes, message: bytes) -> bytes:
+def _line(name: str, pen: MalformedSigner, kind: bytes, time: bytes, message: bytes) -> bytes:
     hint = sha256(name.encode() + b"\n" + kind + pen.bare).digest()[:4]
     return f"\N{EM DASH} {name} {encode_base64(hint + time + pen.sign(message))}\n".encode()
 

@@ -8,21 +8,20 @@ from datetime import datetime
 from functools import lru_cache
 from typing import Final
 
-from quorumseal.cli.refusals import exit_code_of
-from quorumseal.kernel.files import File
+from quorumseal.errors import QuorumsealError, exit_code_of
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.status import merge_statuses, open_status
 from quorumseal.kernel.trust import read_trust
-from quorumseal.kernel.verifier import Question, verify
-from quorumseal.refusal import Refusal
-from quorumseal.value import Value, replace
+from quorumseal.kernel.verifier import VerificationInput, verify
+from tests.differential.json_mutations import Json
 from tests.differential.mutants import make_mutant
-from tests.differential.values import Json
 
 _open_status: Final = lru_cache(maxsize=200)(open_status)
 """It is pure, and many mutants have the status file of their story."""
 
 
-class Judgement(Value):
+class VerifierResults(Frozen):
     """What both said about the mutant of a seed."""
 
     seed: int
@@ -33,8 +32,8 @@ class Judgement(Value):
 
 def judge_in_python(case: Json) -> Json:
     """Answer as the Go judge does.  Any exception but a refusal is a defect, and passes through."""
-    files = (File(**{**each, "sha256": bytes.fromhex(each["sha256"])}) for each in case["files"])
-    question = Question(
+    files = (ArtifactFile(**{**each, "sha256": bytes.fromhex(each["sha256"])}) for each in case["files"])
+    question = VerificationInput(
         files=tuple(files),
         product=case["product"] or None,
         version=case["version"] or None,
@@ -48,12 +47,12 @@ def judge_in_python(case: Json) -> Json:
         verify(
             b64decode(case["bundle"]), trust, question, status=status, at=datetime.fromisoformat(case["at"])
         )
-    except Refusal as refusal:
+    except QuorumsealError as refusal:
         return {"exit": int(exit_code_of(refusal.code)), "code": refusal.code}
     return {"exit": 0, "code": ""}
 
 
-def compare(seeds: Iterable[int], judge_in_go: Callable[[Json], Json]) -> list[Judgement]:
+def compare(seeds: Iterable[int], judge_in_go: Callable[[Json], Json]) -> list[VerifierResults]:
     judgements = []
     for seed in seeds:
         mutant = make_mutant(seed)
@@ -62,11 +61,11 @@ def compare(seeds: Iterable[int], judge_in_go: Callable[[Json], Json]) -> list[J
         except Exception as defect:
             defect.add_note(f"make_mutant({seed}) repeats it")
             raise
-        judgements.append(Judgement(seed=seed, places=mutant.places, python=python, go=go))
+        judgements.append(VerifierResults(seed=seed, places=mutant.places, python=python, go=go))
     return judgements
 
 
-def describe(judgements: list[Judgement]) -> str:
+def describe(judgements: list[VerifierResults]) -> str:
     answers = Counter(each.python["code"] or "verified" for each in judgements)
     unlike = [each for each in judgements if each.python != each.go]
     kinds: dict[str, list[int]] = {}

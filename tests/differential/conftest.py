@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from tests.differential.values import Json
+from tests.differential.json_mutations import Json
 from tests.verifier_go.programs import programs
 
 

@@ -13,13 +13,13 @@ from cryptography.hazmat.primitives.asymmetric.utils import decode_dss_signature
 from nacl.bindings import crypto_core_ed25519_add as add_points
 from nacl.bindings import crypto_scalarmult_ed25519_base_noclamp as times_base
 
+from quorumseal.frozen import Frozen
 from quorumseal.proofs.signatures.encodings import encode_base64, ssh_string
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.value import Value
-from tests.differential.spellings import damage
-from tests.differential.values import Json, change_text
-from tests.stage.authenticators import PAGE
-from tests.stage.keys import key, secret
+from tests.differential.byte_mutations import damage
+from tests.differential.json_mutations import Json, change_text
+from tests.harness.authenticators import PAGE
+from tests.harness.keys import key, secret
 
 _T = TypeVar("_T")
 _P, _L = 2**255 - 19, 2**252 + 27742317777372353535851937790883648493
@@ -56,7 +56,7 @@ _CLIENT_ENDS: Final = (
 )
 
 
-class Pen(Value, eq=False):
+class MalformedSigner(Frozen, eq=False):
     """A key as it is listed, and what signs for it."""
 
     listed: Json
@@ -69,16 +69,16 @@ class Pen(Value, eq=False):
 
 
 @cache
-def honest_pen(label: str) -> Pen:
+def honest_pen(label: str) -> MalformedSigner:
     sign = lru_cache(maxsize=1000)(secret(label).sign)
-    return Pen(listed=key(label).to_json(), bare=secret(label).public.raw, sign=sign)
+    return MalformedSigner(listed=key(label).to_json(), bare=secret(label).public.raw, sign=sign)
 
 
-def odd_pen(label: str, chance: Random) -> Pen:
+def odd_pen(label: str, chance: Random) -> MalformedSigner:
     signs_notes = label == "log" or label.endswith("/witness")
     scheme = chance.choice([*_ASPECTS, _PASSKEY, *["ed25519"] * (12 if signs_notes else 1)])
     odd = _OddKey(scheme, chance)
-    return Pen(listed=odd.listing(), bare=odd.point, sign=odd.sign)
+    return MalformedSigner(listed=odd.listing(), bare=odd.point, sign=odd.sign)
 
 
 class _OddKey:

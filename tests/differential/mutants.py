@@ -6,12 +6,18 @@ from functools import cache, partial
 from random import Random
 from typing import Any, Final
 
-from quorumseal.value import Value
-from tests.differential.forger import Forger
+from quorumseal.frozen import Frozen
+from tests.differential.byte_mutations import JSON, NOTE, damage, respell
+from tests.differential.document_forger import Forger
+from tests.differential.json_mutations import (
+    FieldValuePool,
+    Json,
+    change_plausibly,
+    change_text,
+    change_wildly,
+)
 from tests.differential.keys import odd_pen
-from tests.differential.spellings import JSON, NOTE, damage, respell
-from tests.differential.stories import ARTIFACTS, STORIES
-from tests.differential.values import Json, Kin, change_plausibly, change_text, change_wildly
+from tests.differential.scenarios import ARTIFACTS, STORIES
 
 _DOCUMENTS: Final = {
     "root": 5,
@@ -57,7 +63,7 @@ _FAR_TIMES: Final = ("0001-01-02T00:00:00Z", "1970-01-01T00:00:00Z", "9999-12-31
 _MARKS: Final = (" (1)", "(123)", "(1234)", "()", "  (1)", "(\u0661)", ".part", ".tmp", ".part.tmp", ".tmp\n")
 
 
-class Mutant(Value):
+class Mutant(Frozen):
     """A case, and where it differs from its story."""
 
     story: str
@@ -91,15 +97,15 @@ def play_honestly(story: str) -> tuple[Json, Counter[str]]:
 
 
 @cache
-def _kin_by_story() -> dict[str, Kin]:
+def _kin_by_story() -> dict[str, FieldValuePool]:
     by_field: dict[str, list[Any]] = {}
 
-    def learn(kin: Kin, place: str, part: Any) -> Any:
+    def learn(kin: FieldValuePool, place: str, part: Any) -> Any:
         if place in _DOCUMENTS:
             kin.learn(place, part)
         return part
 
-    found = {story: Kin(by_field) for story in STORIES}
+    found = {story: FieldValuePool(by_field) for story in STORIES}
     for story, kin in found.items():
         Forger(partial(learn, kin)).play(story)
     return found
@@ -108,7 +114,7 @@ def _kin_by_story() -> dict[str, Kin]:
 class _Meddler:
     """It changes a place when its turn has come."""
 
-    def __init__(self, turns: dict[str, int], kin: Kin, chance: Random) -> None:
+    def __init__(self, turns: dict[str, int], kin: FieldValuePool, chance: Random) -> None:
         self._turns, self._kin, self._chance = turns, kin, chance
         self._seen = Counter[str]()
 
@@ -118,7 +124,7 @@ class _Meddler:
         return _change(place, part, self._kin, self._chance) if is_due else part
 
 
-def _change(place: str, part: Any, kin: Kin, chance: Random) -> Any:
+def _change(place: str, part: Any, kin: FieldValuePool, chance: Random) -> Any:
     match place:
         case _ if place in _DOCUMENTS:
             is_wild = chance.random() < 0.4

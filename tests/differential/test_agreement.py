@@ -6,9 +6,9 @@ from typing import Final
 import pytest
 
 from tests.differential.comparison import compare, describe, judge_in_python
+from tests.differential.json_mutations import Json
 from tests.differential.mutants import PLACES, play_honestly
-from tests.differential.stories import STORIES
-from tests.differential.values import Json
+from tests.differential.scenarios import STORIES
 
 pytestmark = pytest.mark.slow
 

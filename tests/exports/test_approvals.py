@@ -9,17 +9,17 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.publication.publisher import Publisher
-from coordinator.server.host import CoordinatorHost
+from coordinator.publication.bundle_writer import BundleWriter
+from coordinator.server.addon_host import CoordinatorHost
+from quorumseal.addon_api.host import start_services
 from quorumseal.kernel.statements import Request
-from quorumseal.seams.host import start_services
 from quorumseal_addons.exports import service
-from tests.stage.agents import open_laptops
-from tests.stage.desk import eventually
-from tests.stage.documents import signer
-from tests.stage.office import POLICY
-from tests.stage.people import People
-from tests.stage.served import Served
+from tests.harness.agents import open_laptops
+from tests.harness.cli_org import CliOrg
+from tests.harness.database_org import eventually
+from tests.harness.documents import signer
+from tests.harness.grpc_org import GrpcOrg
+from tests.harness.in_memory_org import POLICY
 
 pytestmark = pytest.mark.slow
 KEYS = {"alice": "alice alice/p256", "dan": "dan dan/stick"}
@@ -28,13 +28,13 @@ KEYS = {"alice": "alice alice/p256", "dan": "dan dan/stick"}
 @pytest.fixture
 def people(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> Iterator[People]:
+) -> Iterator[CliOrg]:
     signers = (signer(KEYS[each.name], *each.roles) if each.name in KEYS else each for each in POLICY.signers)
     with open_laptops(tmp_path, signers=tuple(signers)) as laptops:
-        yield People(laptops, tmp_path / "work", monkeypatch, capsys)
+        yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
 
 
-def export_line(people: People, asked: Request) -> str:
+def export_line(people: CliOrg, asked: Request) -> str:
     people.office.look()
     people.build(people.office.bundle(asked), "bundle.json")
     people.build(people.office.status_file(), "status.json")
@@ -42,7 +42,7 @@ def export_line(people: People, asked: Request) -> str:
 
 
 @pytest.mark.skipif(not shutil.which("cosign"), reason="exported approvals, for want of cosign")
-def test_each_printed_command_checks_an_approval(people: People) -> None:
+def test_each_printed_command_checks_an_approval(people: CliOrg) -> None:
     people.run("rita", "start widget@1.0 widget.tar.gz --yes")
     asked = people.office.approve(people.cases()[0].request, "alice/p256 bob dan/stick")
     rows = people.run("rita", export_line(people, asked)).json["approvals"]
@@ -51,7 +51,7 @@ def test_each_printed_command_checks_an_approval(people: People) -> None:
     subprocess.run(["sh", "-ec", "\n".join(commands)], capture_output=True, check=True)
 
 
-def test_nothing_is_written_of_a_release_that_is_revoked(people: People) -> None:
+def test_nothing_is_written_of_a_release_that_is_revoked(people: CliOrg) -> None:
     asked = people.office.release()
     people.office.release(action="revoke")
     people.run("rita", export_line(people, asked), ends=4)
@@ -61,8 +61,8 @@ def test_nothing_is_written_of_a_release_that_is_revoked(people: People) -> None
 def test_the_coordinator_publishes_them_if_its_settings_say_so(tmp_path: Path) -> None:
     settings, stop = tmp_path / "coordinator.toml", threading.Event()
     settings.write_text("")
-    with Served(f"sqlite:///{tmp_path / 'coordinator.sqlite'}") as served:
-        host = CoordinatorHost(served.writer, Publisher(served.writer, []), settings)
+    with GrpcOrg(f"sqlite:///{tmp_path / 'coordinator.sqlite'}") as served:
+        host = CoordinatorHost(served.writer, BundleWriter(served.writer, []), settings)
         asked = served.approve(served.ask())
         served.witness()
         service.serve(host, stop)  # returns at once

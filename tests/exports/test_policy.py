@@ -8,26 +8,26 @@ from typing import Any
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.quorum import fill_seats
-from quorumseal.value import replace
-from quorumseal_addons.exports.demand import Demand, make_demand
 from quorumseal_addons.exports.kyverno import write_kyverno_policy
 from quorumseal_addons.exports.openshift import write_openshift_policy
 from quorumseal_addons.exports.podman import write_podman_policy
-from tests.stage.agents import open_laptops
-from tests.stage.desk import refuses
-from tests.stage.documents import DAY, names, need, rule, signer
-from tests.stage.keys import key
-from tests.stage.office import POLICY
-from tests.stage.people import People
+from quorumseal_addons.exports.requirements import SignatureRequirement, make_demand
+from tests.harness.agents import open_laptops
+from tests.harness.cli_org import CliOrg
+from tests.harness.database_org import refuses
+from tests.harness.documents import DAY, names, need, rule, signer
+from tests.harness.in_memory_org import POLICY
+from tests.harness.keys import key
 
 IMAGE, ORIGIN = "registry.acme.example/widget", "origin.acme.example/widget"
 PLAIN = tuple(signer("bob", "engineering") if each.name == "bob" else each for each in POLICY.signers)
 KEYED = (ReleaseKey(key=key("release"), products=names("widget")),)
 
 
-def demand(blocked: str = "", *, by_release_key: bool = False, **changes: Any) -> Demand:
+def demand(blocked: str = "", *, by_release_key: bool = False, **changes: Any) -> SignatureRequirement:
     policy, ids = replace(POLICY, **{"signers": PLAIN, **changes}), {key(each).id for each in blocked.split()}
     return make_demand("acme", policy, "widget", ids, by_release_key=by_release_key)
 
@@ -109,7 +109,7 @@ def test_a_file_is_only_replaced_by_a_whole_policy_that_is_in_force(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with open_laptops(tmp_path, signers=PLAIN) as laptops:
-        people = People(laptops, tmp_path / "work", monkeypatch, capsys)
+        people = CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
         people.office.look()
         people.run("rita", "fetch --status")
         people.run("rita", "export policy cosign widget --to own.sh")

@@ -8,16 +8,16 @@ from pathlib import Path
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import Subject
 from quorumseal.proofs.signatures.sigstore import sigstore_bundle
 from quorumseal.rules.images import digest_text
 from quorumseal.rules.notes import DecisionNotes
-from quorumseal.value import replace
 from quorumseal_addons.exports.cosign import write_cosign_script
-from quorumseal_addons.exports.demand import make_demand
-from tests.stage.documents import START, approval, request, signer, subject
-from tests.stage.keys import secret
-from tests.stage.office import POLICY, ROLES
+from quorumseal_addons.exports.requirements import make_demand
+from tests.harness.documents import START, approval, request, signer, subject
+from tests.harness.in_memory_org import POLICY, ROLES
+from tests.harness.keys import secret
 
 pytestmark = pytest.mark.slow
 

@@ -12,8 +12,8 @@ from importlib import import_module
 from pathlib import Path
 from typing import Final
 
-from quorumseal.refusal import Refusal
-from quorumseal.value import Value
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import Frozen
 
 CORPUS: Final = Path(__file__).parent / "corpus"
 SEEDS: Final = Path(__file__).parent / "seeds"
@@ -58,7 +58,7 @@ MARKUP: Final = "<zz zz'zz zz\"zz"
 _CONTROL: Final = re.compile("[\0-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069\ud800-\udfff]")
 
 
-class Target(Value, kw_only=False):
+class Target(Frozen, kw_only=False):
     """A reader with its oracle."""
 
     read: Callable[[bytes], bool]
@@ -90,9 +90,9 @@ def check_escaped(page: bytes) -> None:
 
 
 def refusing(read: Callable[[bytes], None], *errors: type[Exception]) -> Callable[[bytes], bool]:
-    """Return whether a reader accepts; it refuses with a ``Refusal``, unless other errors are documented."""
+    """Return whether a reader accepts; it refuses with a ``QuorumsealError``, unless other errors are documented."""
 
-    refusals = errors or (Refusal,)
+    refusals = errors or (QuorumsealError,)
 
     def accepts(data: bytes) -> bool:
         try:

@@ -5,10 +5,10 @@ import pytest
 
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal_addons.inspect.formats import tar_archive
+from tests.fuzz.attacker import CompromiseLevel, honest_drafts
 from tests.fuzz.target import CORPUS, NAMES, FalseAcceptanceError, load_target, name_of, read_corpus
 from tests.fuzz.targets import phone
 from tests.fuzz.targets.verifier import judge
-from tests.fuzz.thief import Theft, honest_drafts
 from tests.inspect.archives import entry
 
 REFUSED = {
@@ -47,12 +47,12 @@ def test_each_draft_is_sealed_into_the_answer_of_its_story() -> None:
 @pytest.mark.slow
 def test_the_oracle_notices_a_verifier_that_believes_any_signature(monkeypatch: pytest.MonkeyPatch) -> None:
     forged = honest_drafts()["release"].replace(b'"version":"1.0"', b'"version":"6.6"')
-    codes = [judge(b"%d%b" % (theft, forged)) for theft in Theft]
+    codes = [judge(b"%d%b" % (theft, forged)) for theft in CompromiseLevel]
     assert codes == ["statement.signature"] * 3 + [""]
 
     monkeypatch.setattr(Envelope, "is_signed_by", lambda *_: True)
     with pytest.raises(FalseAcceptanceError):
-        judge(b"%d%b" % (Theft.ALL_BUT_A_QUORUM, forged))
+        judge(b"%d%b" % (CompromiseLevel.ALL_BUT_A_QUORUM, forged))
 
 
 def test_the_oracle_notices_a_reader_that_overlooks_a_file(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -3,18 +3,18 @@ from typing import Any
 
 import pytest
 
-from quorumseal.governance.changes import Wishes, draft_change
-from quorumseal.governance.checks import check_change
-from quorumseal.governance.differences import compare_policies
+from quorumseal.frozen import replace
+from quorumseal.governance.changes import PolicyEditOptions, draft_change
 from quorumseal.governance.drafts import keyring_of
-from quorumseal.governance.plan import plan_of
-from quorumseal.governance.words import fingerprint
+from quorumseal.governance.formatting import fingerprint
+from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_diff import compare_policies
+from quorumseal.governance.proposal_checks import check_change
 from quorumseal.kernel.entries import FIRST_HEAD
-from quorumseal.rules.proposals import Enrolment, Proposal
-from quorumseal.value import replace
-from tests.governance.acme import FILE, GovernedOffice, enrolment, refusal_of
-from tests.stage.documents import DAY, names
-from tests.stage.keys import key, key_ids
+from quorumseal.rules.proposals import Enrollment, Proposal
+from tests.governance.harness import FILE, OrgFromPolicyFile, enrolment, refusal_of
+from tests.harness.documents import DAY, names
+from tests.harness.keys import key, key_ids
 
 SPARE = enrolment("carol/spare", agent="carol/witness", voucher="carol", is_spare=True)
 
@@ -28,7 +28,7 @@ def revoked(proposal: Proposal) -> set[str]:
 
 
 def test_without_wishes_nothing_changes() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     same = office.wish()
     check_change(same, office.memory, at=office.now)
     assert same.root is None
@@ -36,7 +36,7 @@ def test_without_wishes_nothing_changes() -> None:
 
 
 def test_a_newcomer_is_listed_with_the_keys_of_the_enrolment_and_witnesses() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     added = office.wish(
         enrolment("eve"), enrolment("zed"), add={"eve": names("security"), "bob": names("managers")}
     )
@@ -53,7 +53,7 @@ def test_a_newcomer_is_listed_with_the_keys_of_the_enrolment_and_witnesses() -> 
 
 
 def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_owner() -> None:
-    office, both = GovernedOffice(), {"eve": names("security"), "bob": names("")}
+    office, both = OrgFromPolicyFile(), {"eve": names("security"), "bob": names("")}
     office.grant(enrolment("eve/phone", agent_key=None), enrolment("bob/phone", agent_key=None), add=both)
     next_phones = [enrolment(f"{name}/2/phone", agent_key=None) for name in both]
     unnamed, named = office.wish(*next_phones), office.wish(*next_phones, add=both)
@@ -78,19 +78,21 @@ def test_a_passkey_replaces_only_a_passkey_and_only_if_the_proposer_names_its_ow
     ],
 )
 def test_a_wish_that_cannot_be_is_refused(
-    enrolled: list[Enrolment], wishes: dict[str, Any], says: str
+    enrolled: list[Enrollment], wishes: dict[str, Any], says: str
 ) -> None:
-    assert says in refusal_of(lambda: GovernedOffice().wish(*enrolled, **wishes))
+    assert says in refusal_of(lambda: OrgFromPolicyFile().wish(*enrolled, **wishes))
 
 
 def test_of_two_enrolments_the_named_one_is_taken() -> None:
     chosen = frozenset({fingerprint(key("eve/2"))})
-    added = GovernedOffice().wish(enrolment("eve"), enrolment("eve/2"), add={"eve": names("")}, chosen=chosen)
+    added = OrgFromPolicyFile().wish(
+        enrolment("eve"), enrolment("eve/2"), add={"eve": names("")}, chosen=chosen
+    )
     assert holds(added, "eve", "eve/2 eve/2/witness")
 
 
 def test_a_leavers_keys_are_removed_and_revoked_only_if_asked() -> None:
-    office = GovernedOffice(FILE.replace("[root]", '[witnesses]\nmembers = ["alice", "carol"]\n[root]'))
+    office = OrgFromPolicyFile(FILE.replace("[root]", '[witnesses]\nmembers = ["alice", "carol"]\n[root]'))
     gone = office.wish(remove=names("carol"))
     assert holds(gone, "carol", "")
     assert (revoked(gone), len(gone.policy.log.witnesses)) == (set(), 1)
@@ -101,10 +103,10 @@ def test_a_leavers_keys_are_removed_and_revoked_only_if_asked() -> None:
 
 
 def test_whom_the_file_leaves_without_keys_gets_none_by_an_enrolment() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     plan = replace(plan_of(office.state.root, office.state.policy), without_keys=names("pat dan"))
     enrolled = [enrolment("dan/2", voucher="dan"), enrolment("pat")]
-    bare = draft_change(plan, Wishes(), enrolled, office.memory, at=office.now)
+    bare = draft_change(plan, PolicyEditOptions(), enrolled, office.memory, at=office.now)
     assert holds(bare, "dan", "")
     assert holds(bare, "pat", "")
 
@@ -126,15 +128,15 @@ def test_whom_the_file_leaves_without_keys_gets_none_by_an_enrolment() -> None:
     ],
 )
 def test_keys_that_work_give_way_only_to_their_own_word_or_the_proposers(
-    enrolled: list[Enrolment], wishes: dict[str, Any], keys: str
+    enrolled: list[Enrollment], wishes: dict[str, Any], keys: str
 ) -> None:
-    proposal = GovernedOffice().wish(*enrolled, **wishes)
+    proposal = OrgFromPolicyFile().wish(*enrolled, **wishes)
     assert holds(proposal, "carol", keys)
     assert (proposal.root is None, revoked(proposal)) == (keys == "carol carol/witness", set())
 
 
 def test_an_old_enrolment_does_not_bring_back_a_replaced_key() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.grant(enrolment("carol/2", agent="carol/witness", voucher="carol"))
     replayed = (
         enrolment("carol", agent="carol/witness", voucher="carol/2"),
@@ -154,8 +156,8 @@ def test_an_old_enrolment_does_not_bring_back_a_replaced_key() -> None:
         ([enrolment("carol/thief", agent="carol/witness")], ""),
     ],
 )
-def test_blocked_keys_are_revoked_and_bring_no_others(enrolled: list[Enrolment], keys: str) -> None:
-    office = GovernedOffice()
+def test_blocked_keys_are_revoked_and_bring_no_others(enrolled: list[Enrollment], keys: str) -> None:
+    office = OrgFromPolicyFile()
     office.block("carol", "alice bob")
     proposal = office.wish(*enrolled)
     assert holds(proposal, "carol", keys)
@@ -165,7 +167,7 @@ def test_blocked_keys_are_revoked_and_bring_no_others(enrolled: list[Enrolment],
 
 
 def test_whose_keys_were_revoked_first_gets_new_ones_later_and_is_still_in_the_root() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.grant(revoke=names("carol"))
     proposal = office.wish(enrolment("carol/thief", voucher="carol"), enrolment("carol/2"))
     assert holds(proposal, "carol", "carol/2 carol/2/witness")
@@ -174,7 +176,7 @@ def test_whose_keys_were_revoked_first_gets_new_ones_later_and_is_still_in_the_r
 
 
 def test_a_spare_key_outlasts_the_laptop_and_the_laptop_a_spare_key() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.grant(SPARE)
     laptop, spare = ({"revoke": frozenset({fingerprint(key(each))})} for each in ("carol", "carol/spare"))
     assert holds(office.wish(enrolment("carol/2"), **laptop), "carol", "carol/2 carol/spare carol/2/witness")
@@ -184,7 +186,7 @@ def test_a_spare_key_outlasts_the_laptop_and_the_laptop_a_spare_key() -> None:
 
 
 def test_a_key_counts_as_stolen_a_week_before_its_block_unless_somebody_knows_better() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.block("carol", "dan")  # nobody seconds it
     office.release("1.0")
     first = office.state.ledger.head
@@ -204,7 +206,7 @@ def test_a_key_counts_as_stolen_a_week_before_its_block_unless_somebody_knows_be
 
 
 def test_a_policy_is_renewed_on_request_or_so_that_a_key_can_be_revoked() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.wait(400 * DAY)
     assert office.wish().policy.expires < office.now
     assert office.wish(renew=True).policy.expires > office.now + 364 * DAY
@@ -212,7 +214,7 @@ def test_a_policy_is_renewed_on_request_or_so_that_a_key_can_be_revoked() -> Non
 
 
 def test_a_name_revokes_all_keys_that_it_ever_had_though_only_some_are_blocked() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.grant(enrolment("carol/2", agent="carol/witness", voucher="carol"))
     office.grant(replace(SPARE, voucher=key("carol/2")))
     office.block("carol", "alice bob", keys=key_ids("carol/spare"))
@@ -221,7 +223,7 @@ def test_a_name_revokes_all_keys_that_it_ever_had_though_only_some_are_blocked()
 
 
 def test_unattended_no_key_is_listed_on_the_coordinators_word() -> None:
-    office, new, false = GovernedOffice(), enrolment("carol/2"), enrolment("carol/false")
+    office, new, false = OrgFromPolicyFile(), enrolment("carol/2"), enrolment("carol/false")
     read_out = frozenset({fingerprint(key("carol/2"))})
     assert holds(office.wish(SPARE, is_unattended=True), "carol", "carol carol/spare carol/witness")
     office.block("carol", "alice bob")

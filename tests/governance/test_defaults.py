@@ -1,16 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 import pytest
 
-from quorumseal.governance.advice import advise, cost_of_lost_key
-from quorumseal.governance.description import describe
-from quorumseal.governance.founding import read_founders, rehearse_founding, suggest_policy_file
-from quorumseal.governance.policy_file import read_plan
-from quorumseal.governance.words import quorum_text
+from quorumseal.errors import FormatError
+from quorumseal.frozen import replace
+from quorumseal.governance.bootstrap import read_founders, rehearse_founding, suggest_policy_file
+from quorumseal.governance.formatting import quorum_text
+from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.policy_summary import describe
+from quorumseal.governance.policy_warnings import advise, cost_of_lost_key
 from quorumseal.kernel.policy import Policy, Root
-from quorumseal.refusal import FormatError
-from quorumseal.value import replace
-from tests.governance.acme import FILE, refusal_of
-from tests.stage.documents import DAY, START
+from tests.governance.harness import FILE, refusal_of
+from tests.harness.documents import DAY, START
 
 ANY_TWO = "any 2 people"
 

@@ -5,25 +5,25 @@ from datetime import timedelta
 
 import pytest
 
-from quorumseal.governance.changes import Wishes, draft_change
-from quorumseal.governance.checks import MAX_POLICY_LIFE, check_change, check_founding
-from quorumseal.governance.drafts import Past, draft, keyring_of
-from quorumseal.governance.founding import read_founders, rehearse_founding
-from quorumseal.governance.plan import plan_of
-from quorumseal.governance.policy_file import read_plan
+from quorumseal.frozen import replace
+from quorumseal.governance.bootstrap import read_founders, rehearse_founding
+from quorumseal.governance.changes import PolicyEditOptions, draft_change
+from quorumseal.governance.drafts import DraftBase, draft, keyring_of
+from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.proposal_checks import MAX_POLICY_LIFE, check_change, check_founding
 from quorumseal.kernel.signers import MAX_SIGNERS
-from quorumseal.value import replace
-from tests.governance.acme import FILE, GovernedOffice, first_proposal, refusal_of, with_policy
-from tests.kernel.answers import MALFORMED, answer
-from tests.stage.documents import DAY, START, names
-from tests.stage.keys import key
+from tests.governance.harness import FILE, OrgFromPolicyFile, first_proposal, refusal_of, with_policy
+from tests.harness.documents import DAY, START, names
+from tests.harness.keys import key
+from tests.kernel.results import MALFORMED, answer
 
 ALICES_KEYS = (key("alice"), key("alice/witness"))
 
 
 @pytest.mark.parametrize("lifetime", [timedelta(0), MAX_POLICY_LIFE + DAY], ids=["expired", "too long"])
 def test_a_signer_refuses_a_change_that_has_expired_or_lasts_over_two_years(lifetime: timedelta) -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     proposal = with_policy(office.wish(), expires=office.now + lifetime)
     refusal = refusal_of(lambda: check_change(proposal, office.memory, at=office.now))
     assert "not within the next two years" in refusal
@@ -31,14 +31,17 @@ def test_a_signer_refuses_a_change_that_has_expired_or_lasts_over_two_years(life
 
 def test_no_change_is_drafted_while_the_current_settings_are_unreadable() -> None:
     """The draft would silently drop the settings that this version does not know."""
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.change_by_newer_version()
     plan = read_plan(FILE)
-    assert answer(draft_change, plan, Wishes(), (), office.memory, at=office.now) == "policy.unreadable"
+    assert (
+        answer(draft_change, plan, PolicyEditOptions(), (), office.memory, at=office.now)
+        == "policy.unreadable"
+    )
 
 
 def test_a_key_that_is_not_blocked_cannot_be_unblocked() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     assert "Cannot unblock dan" in refusal_of(lambda: office.wish(unblock=names("dan")))
 
 
@@ -53,7 +56,7 @@ def test_a_founder_refuses_a_founding_in_which_a_signing_key_is_also_an_agent_ke
     assert honest.root is not None
     keyring = keyring_of(honest.policy)
     keyring = replace(keyring, agents={**keyring.agents, "ci": key("ci")})
-    hostile = draft(plan_of(honest.root, honest.policy), keyring, Past(), at=START)
+    hostile = draft(plan_of(honest.root, honest.policy), keyring, DraftBase(), at=START)
     assert answer(check_founding, hostile, "acme", "alice", ALICES_KEYS, at=START) == "proposal.agents"
 
 

@@ -3,19 +3,19 @@
 
 import pytest
 
-from quorumseal.governance.commented_file import write_plan
-from quorumseal.governance.description import describe
-from quorumseal.governance.differences import compare_policies
-from quorumseal.governance.holders import check_needed
-from quorumseal.governance.policy_file import read_plan
-from tests.governance.acme import FILE, GovernedOffice, first_proposal, refusal_of
-from tests.stage.documents import names
-from tests.stage.issuer import Issuer
+from quorumseal.governance.key_share_holders import check_needed
+from quorumseal.governance.policy_diff import compare_policies
+from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.policy_summary import describe
+from tests.governance.harness import FILE, OrgFromPolicyFile, first_proposal, refusal_of
+from tests.harness.documents import names
+from tests.harness.oidc_issuer import FakeOidcIssuer
 
 WITHOUT = FILE.replace('ci = ["managers"]', 'ci = ["jobs"]').replace(
     'requesters = ["managers"]', 'requesters = ["managers", "jobs"]'
 )
-WITH = WITHOUT + Issuer().policy_lines("rita", "ci")
+WITH = WITHOUT + FakeOidcIssuer().policy_lines("rita", "ci")
 JOB = (
     ".github/workflows/release.yml of github.com/acme/widget (number 456789) asks for widget through ci, "
     "on the word of https://issuer.example (github)"
@@ -72,7 +72,7 @@ def test_a_machine_that_outlasts_its_last_job_weakens() -> None:
 
 
 def test_whoever_leaves_takes_their_account_along() -> None:
-    office = GovernedOffice(WITH.replace('"managers", "jobs"', '"security", "jobs"'))
+    office = OrgFromPolicyFile(WITH.replace('"managers", "jobs"', '"security", "jobs"'))
     office.grant(remove=names("rita"))
     assert (office.terms.accounts, office.terms.job_machines) == (None, names("ci"))
 

@@ -7,21 +7,21 @@ from typing import Any
 
 import pytest
 
-from quorumseal.governance.checks import check_change, check_founding
-from quorumseal.governance.description import describe
-from quorumseal.governance.differences import compare_policies
-from quorumseal.governance.words import expiry_text
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.governance.formatting import expiry_text
+from quorumseal.governance.policy_diff import compare_policies
+from quorumseal.governance.policy_summary import describe
+from quorumseal.governance.proposal_checks import check_change, check_founding
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.policy import Policy, ReleaseKey, Root
 from quorumseal.proofs.strict_json.document import JsonValue
-from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.refusal import Refusal
 from quorumseal.rules.proposals import Proposal
-from quorumseal.value import replace
-from tests.governance.acme import GovernedOffice, first_proposal, with_policy
-from tests.stage.documents import START, names
-from tests.stage.keys import key
+from tests.governance.harness import OrgFromPolicyFile, first_proposal, with_policy
+from tests.harness.documents import START, names
+from tests.harness.keys import key
 
 pytestmark = [pytest.mark.slow, pytest.mark.exploration]
 
@@ -78,12 +78,12 @@ def mutants(value: JsonValue, path: str = "") -> Iterator[tuple[str, JsonValue]]
 def mutated(proposal: Proposal) -> Iterator[tuple[str, Proposal]]:
     assert proposal.root is not None
     for path, value in mutants(proposal.policy.to_json(), "policy"):
-        with suppress(Refusal):
-            if (payload := write_payload(Policy.read(Fields(value)))) != proposal.policy_payload:
+        with suppress(QuorumsealError):
+            if (payload := write_payload(Policy.read(FieldReader(value)))) != proposal.policy_payload:
                 yield path, replace(proposal, policy_payload=payload)
     for path, value in mutants(proposal.root.to_json(), "root"):
-        with suppress(Refusal):
-            if (payload := write_payload(Root.read(Fields(value)))) != proposal.root_payload:
+        with suppress(QuorumsealError):
+            if (payload := write_payload(Root.read(FieldReader(value)))) != proposal.root_payload:
                 yield path, with_policy(replace(proposal, root_payload=payload), root=digest_of(payload))
 
 
@@ -97,14 +97,14 @@ def test_a_founding_has_no_field_that_its_founders_do_not_see() -> None:
 
     honest, unseen, seen = screen(first_proposal()), set[str](), set[str]()
     for path, proposal in mutated(first_proposal()):
-        with suppress(Refusal):
+        with suppress(QuorumsealError):
             (unseen if screen(proposal) == honest else seen).add(path)
     assert unseen == {"policy.log.key.public", "policy.log.origin"}, "these are the coordinator's own"
     assert {"policy.notes.drill", "policy.rules.quorum.threshold", "root.quorum.threshold"} <= seen
 
 
 def test_a_change_has_no_field_that_is_neither_said_nor_refused() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.change(release_keys=(ReleaseKey(key=key("release"), products=names("gadget")),))
     office.grant(revoke=names("dan"))
     state, honest = office.state, office.wish(renew_root=True)
@@ -117,7 +117,7 @@ def test_a_change_has_no_field_that_is_neither_said_nor_refused() -> None:
     for path, proposal in mutated(honest):
         if compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy) == said:
             unsaid.add(path)
-            with suppress(Refusal):
+            with suppress(QuorumsealError):
                 check_change(proposal, office.memory, at=office.now)
                 taken.add(path)
     assert taken == set()

@@ -3,13 +3,13 @@ from datetime import UTC, datetime
 
 import pytest
 
-from quorumseal.governance.commented_file import write_plan
-from quorumseal.governance.drafts import Past, draft, keyring_of
-from quorumseal.governance.founding import read_founders, suggest_policy_file
-from quorumseal.governance.plan import plan_of
-from quorumseal.governance.policy_file import read_plan
-from tests.governance.acme import FILE, JOINED, first_proposal, refusal_of
-from tests.stage.documents import START
+from quorumseal.governance.bootstrap import read_founders, suggest_policy_file
+from quorumseal.governance.drafts import DraftBase, draft, keyring_of
+from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.policy_file_writer import write_plan
+from tests.governance.harness import FILE, JOINED, first_proposal, refusal_of
+from tests.harness.documents import START
 
 TOP = 'organisation = "acme"'
 
@@ -33,7 +33,7 @@ def test_a_policy_that_is_written_and_read_again_has_the_same_bytes(old: str, ne
     first = first_proposal(file)
     assert first.root is not None
     written = write_plan(plan_of(first.root, first.policy))
-    assert draft(read_plan(written), keyring_of(first.policy), Past(), at=START) == first
+    assert draft(read_plan(written), keyring_of(first.policy), DraftBase(), at=START) == first
     assert "SHA256" not in written
     assert max(map(len, written.splitlines())) <= 80
 

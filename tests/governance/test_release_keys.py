@@ -3,18 +3,18 @@
 
 import pytest
 
-from quorumseal.governance.commented_file import write_plan, write_release_key
-from quorumseal.governance.differences import compare_policies
-from quorumseal.governance.plan import plan_of
-from quorumseal.governance.policy_file import read_plan
-from quorumseal.governance.words import fingerprint
-from quorumseal.governance.workability import check_plan
+from quorumseal.frozen import replace
+from quorumseal.governance.formatting import fingerprint
+from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_diff import compare_policies
+from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.policy_file_writer import write_plan, write_release_key
+from quorumseal.governance.satisfiability import check_plan
 from quorumseal.kernel.policy import ReleaseKey
-from quorumseal.value import replace
-from tests.governance.acme import GovernedOffice, refusal_of
-from tests.stage.documents import names
-from tests.stage.keys import key, secret
-from tests.stage.office import POLICY, ROOT
+from tests.governance.harness import OrgFromPolicyFile, refusal_of
+from tests.harness.documents import names
+from tests.harness.in_memory_org import POLICY, ROOT
+from tests.harness.keys import key, secret
 
 PLAN = write_plan(plan_of(ROOT, POLICY))
 
@@ -54,7 +54,7 @@ def test_one_more_product_under_a_key_is_shown_as_weakening_all_of_them() -> Non
 
 
 def test_a_release_key_is_revoked_by_its_fingerprint() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.change(release_keys=listing())
     policy = office.wish(revoke=names(fingerprint(key("release")))).policy
     assert (policy.release_keys, [each.id for each in policy.revoked_keys]) == ((), [key("release").id])

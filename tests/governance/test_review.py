@@ -1,26 +1,26 @@
 # SPDX-License-Identifier: Apache-2.0
 import pytest
 
-from quorumseal.governance.changes import Wishes, draft_change
-from quorumseal.governance.checks import check_sponsored
-from quorumseal.governance.description import list_keys
-from quorumseal.governance.founding import draft_log_change
-from quorumseal.governance.policy_file import read_plan
+from quorumseal.frozen import replace
+from quorumseal.governance.bootstrap import draft_log_change
+from quorumseal.governance.changes import PolicyEditOptions, draft_change
+from quorumseal.governance.formatting import code_of, code_of_log, fingerprint
+from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.policy_summary import list_keys
+from quorumseal.governance.proposal_checks import check_sponsored
 from quorumseal.governance.review import ProposalReview, awaited_text, review_change
-from quorumseal.governance.words import code_of, code_of_log, fingerprint
 from quorumseal.rules.proposals import Proposal
-from quorumseal.value import replace
-from tests.governance.acme import FILE, GovernedOffice, enrolment, refusal_of, with_policy
-from tests.stage.documents import DAY, names, revoked_keys
-from tests.stage.keys import key
+from tests.governance.harness import FILE, OrgFromPolicyFile, enrolment, refusal_of, with_policy
+from tests.harness.documents import DAY, names, revoked_keys
+from tests.harness.keys import key
 
 
-def review(office: GovernedOffice, proposal: Proposal) -> ProposalReview:
+def review(office: OrgFromPolicyFile, proposal: Proposal) -> ProposalReview:
     return review_change(proposal, office.memory, at=office.now)
 
 
 def test_the_releases_that_needed_a_stolen_key_or_its_witness_are_named() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.release("1.0")
     office.wait(DAY)
     theft = office.now
@@ -47,7 +47,7 @@ def test_the_releases_that_needed_a_stolen_key_or_its_witness_are_named() -> Non
 
 
 def test_it_warns_of_a_blocked_key_that_stays_and_of_one_that_comes_back() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.grant(remove=names("dan"))
     returning = office.wish(enrolment("dan", agent="dan/2"), add={"dan": names("security")})
     office.block("rita", "alice bob")
@@ -58,7 +58,7 @@ def test_it_warns_of_a_blocked_key_that_stays_and_of_one_that_comes_back() -> No
 
 
 def test_it_gives_only_advice_that_is_new() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     assert (
         "Too few have keys for a release of gadget or widget"
         in review(office, office.wish(revoke=names("carol dan"))).warnings
@@ -74,7 +74,7 @@ def test_it_gives_only_advice_that_is_new() -> None:
 
 
 def test_it_says_what_becomes_of_open_requests_and_of_the_log() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.ask()
     assert review(office, office.wish(renew=True)).facts == (
         "The new policy interrupts these open requests: widget@1.0",
@@ -104,14 +104,14 @@ def test_it_says_what_becomes_of_open_requests_and_of_the_log() -> None:
 def test_the_proposer_is_told_who_must_sign_in_the_old_root_and_in_the_new(
     members: str, by: str, awaited: str
 ) -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     plan = read_plan(FILE.replace('["alice", "bob", "carol"]', str(members.split())))
-    proposal = office.signed(draft_change(plan, Wishes(), [], office.memory, at=office.now), by)
+    proposal = office.signed(draft_change(plan, PolicyEditOptions(), [], office.memory, at=office.now), by)
     assert awaited_text(proposal, office.state) == awaited
 
 
 def test_nobody_waits_for_a_blocked_key() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.block("carol", "alice bob")
     assert awaited_text(office.signed(office.wish(enrolment("carol/2")), "alice"), office.state) == "bob"
 
@@ -121,7 +121,7 @@ def test_the_code_is_the_whole_digest() -> None:
 
 
 def test_a_key_that_the_proposal_itself_lists_signs_in_nobodys_name() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     forged = office.signed(office.wish(enrolment("bob/false", voucher="bob")), "alice bob/false")
     assert review(office, forged).signed_by == ("alice",)
     own = tuple(each for each in forged.policy_signatures if each.keyid == key("bob/false").id)
@@ -133,7 +133,7 @@ def test_a_key_that_the_proposal_itself_lists_signs_in_nobodys_name() -> None:
 
 
 def test_a_key_that_is_listed_no_more_is_revoked_by_its_owners_name_and_its_usual_fingerprint() -> None:
-    office, named = GovernedOffice(), f"{fingerprint(key('dan'))} of dan"
+    office, named = OrgFromPolicyFile(), f"{fingerprint(key('dan'))} of dan"
     office.grant(remove=names("dan"))
     assert named in [each.text for each in review(office, office.wish(revoke=names("dan"))).differences]
     office.grant(revoke=names("dan"))
@@ -141,7 +141,7 @@ def test_a_key_that_is_listed_no_more_is_revoked_by_its_owners_name_and_its_usua
 
 
 def test_the_code_of_a_log_tells_its_size_and_differs_between_two_histories() -> None:
-    one, other = GovernedOffice(), GovernedOffice()
+    one, other = OrgFromPolicyFile(), OrgFromPolicyFile()
     one.grant(renew=True)
     other.grant(renew_root=True)
     sizes, codes = zip(*(code_of_log(each.state).split(": ") for each in (one, other)), strict=True)

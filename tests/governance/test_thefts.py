@@ -6,21 +6,21 @@ from typing import Any
 
 import pytest
 
-from quorumseal.governance.changes import Wishes, draft_change
-from quorumseal.governance.checks import check_change, check_since
-from quorumseal.governance.founding import draft_log_change
-from quorumseal.governance.memory import recall
-from quorumseal.governance.mistakes import PolicyError
-from quorumseal.governance.plan import plan_of
+from quorumseal.governance.bootstrap import draft_log_change
+from quorumseal.governance.changes import PolicyEditOptions, draft_change
+from quorumseal.governance.errors import PolicyError
+from quorumseal.governance.formatting import fingerprint
+from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_context import recall
+from quorumseal.governance.proposal_checks import check_change, check_since
 from quorumseal.governance.review import ProposalReview, review_change
-from quorumseal.governance.words import fingerprint
 from quorumseal.kernel.entries import FIRST_HEAD
-from quorumseal.rules.terms import unblocks_of
-from quorumseal.rules.witnessing import open_sighting
-from tests.governance.acme import FILE, GovernedOffice, enrolment, refusal_of
-from tests.stage.documents import DAY, HOUR, names, rejection
-from tests.stage.keys import key, key_ids
-from tests.stage.office import ROLES
+from quorumseal.rules.cosignatures import open_sighting
+from quorumseal.rules.policy_settings import unblocks_of
+from tests.governance.harness import FILE, OrgFromPolicyFile, enrolment, refusal_of
+from tests.harness.documents import DAY, HOUR, names, rejection
+from tests.harness.in_memory_org import ROLES
+from tests.harness.keys import key, key_ids
 
 ROTATION = enrolment("carol/2", agent="carol/witness", voucher="carol")
 SPARE = enrolment("carol/spare", agent="carol/witness", voucher="carol", is_spare=True)
@@ -30,16 +30,16 @@ def fingerprints(labels: str) -> frozenset[str]:
     return frozenset(fingerprint(key(label)) for label in labels.split())
 
 
-def good_until(office: GovernedOffice, **wishes: Any) -> dict[str, str]:
+def good_until(office: OrgFromPolicyFile, **wishes: Any) -> dict[str, str]:
     return {revoked.id: revoked.good_until for revoked in office.wish(**wishes).policy.revoked_keys}
 
 
-def review(office: GovernedOffice, since: datetime, **wishes: Any) -> ProposalReview:
+def review(office: OrgFromPolicyFile, since: datetime, **wishes: Any) -> ProposalReview:
     return review_change(office.wish(since=since, **wishes), office.memory, since=since, at=office.now)
 
 
 def test_a_theft_also_revokes_the_key_that_was_rotated_before_the_block() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.release("1.0")
     head, theft = office.state.ledger.head, office.now + HOUR
     office.wait(DAY)
@@ -51,14 +51,14 @@ def test_a_theft_also_revokes_the_key_that_was_rotated_before_the_block() -> Non
 
 
 def test_correcting_an_old_theft_spares_the_retired_keys_of_the_replacement_laptop() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.grant(enrolment("carol/2"), revoke=names("carol"))
     office.grant(enrolment("carol/3", agent="carol/2/witness", voucher="carol/2"))
     assert good_until(office, revoke=fingerprints("carol")).keys() == key_ids("carol carol/witness")
 
 
 def test_correcting_since_also_corrects_the_earlier_keys_that_were_revoked_with_the_stolen_key() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.release("1.0")
     theft = office.now + HOUR
     office.wait(DAY)
@@ -72,7 +72,7 @@ def test_correcting_since_also_corrects_the_earlier_keys_that_were_revoked_with_
 @pytest.mark.parametrize("reporter", ["carol", "carol/spare"], ids=["the owner", "the thief"])
 def test_keys_are_unblocked_only_by_fingerprint_after_one_of_them_reported_a_theft(reporter: str) -> None:
     """The log cannot tell which of Carol's two keys the thief has, so the draft must not guess."""
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.grant(SPARE)
     reported = "carol/spare" if reporter == "carol" else "carol"
     office.block("carol", f"{reporter} dan", keys=key_ids(reported))
@@ -85,7 +85,7 @@ def test_keys_are_unblocked_only_by_fingerprint_after_one_of_them_reported_a_the
 
 
 def test_a_later_theft_leaves_the_first_revocation_alone() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.release("1.0")
     first_head = office.state.ledger.head
     office.wait(DAY)
@@ -98,7 +98,7 @@ def test_a_later_theft_leaves_the_first_revocation_alone() -> None:
 
 
 def test_a_thief_cannot_protect_a_release_by_having_the_stolen_key_revoked_too_late() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.release("1.0")
     theft = office.now + HOUR
     office.wait(DAY)
@@ -110,7 +110,7 @@ def test_a_thief_cannot_protect_a_release_by_having_the_stolen_key_revoked_too_l
 
 
 def test_a_theft_also_revokes_a_key_that_the_thief_added_used_and_gave_up() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.release("1.0")
     theft = office.now + HOUR
     office.wait(DAY)
@@ -123,7 +123,7 @@ def test_a_theft_also_revokes_a_key_that_the_thief_added_used_and_gave_up() -> N
 
 
 def test_a_stolen_passkey_revokes_only_itself() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.grant(ROTATION)
     office.grant(enrolment("carol/phone", agent_key=None), add={"carol": names("")})
     assert good_until(office, revoke=fingerprints("carol/phone")).keys() == key_ids("carol/phone")
@@ -133,7 +133,7 @@ def test_a_stolen_passkey_revokes_only_itself() -> None:
 def test_the_review_warns_of_a_kept_key_that_the_thief_may_have_added(
     is_added_after_last_good_release: bool,
 ) -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.release("1.0")
     office.grant(SPARE)
     if not is_added_after_last_good_release:
@@ -148,7 +148,7 @@ def test_the_review_warns_of_a_kept_key_that_the_thief_may_have_added(
 
 
 def test_a_rejection_dated_in_the_future_invalidates_no_release() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     asked = office.ask()
     office.submit(rejection("bob", asked, datetime(2999, 1, 1, tzinfo=UTC), ROLES))
     office.approve(asked)
@@ -161,7 +161,7 @@ def test_a_rejection_dated_in_the_future_invalidates_no_release() -> None:
 
 @pytest.mark.parametrize("backdating_witness", ["", "carol"])
 def test_a_backdated_commit_does_not_survive_the_revocation(backdating_witness: str) -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.release("1.0")
     head, theft = office.state.ledger.head, office.now + HOUR
     office.release("1.1", witness=backdating_witness)  # All its dates are before the theft.
@@ -177,7 +177,7 @@ def test_a_backdated_commit_does_not_survive_the_revocation(backdating_witness: 
     ("witnesses", "is_kept"), [("alice bob", True), ("alice carol", False), ("alice", False)]
 )
 def test_it_takes_a_threshold_of_witnesses_without_the_victim(witnesses: str, is_kept: bool) -> None:
-    office = GovernedOffice(FILE.replace("[root]", "[witnesses]\nthreshold = 2\n[root]"))
+    office = OrgFromPolicyFile(FILE.replace("[root]", "[witnesses]\nthreshold = 2\n[root]"))
     office.release(witness=witnesses)
     office.wait(DAY)
     head = office.memory.head_before(office.now, key_ids("carol carol/witness"))
@@ -185,7 +185,7 @@ def test_it_takes_a_threshold_of_witnesses_without_the_victim(witnesses: str, is
 
 
 def test_a_witness_that_was_revoked_earlier_is_no_evidence() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.release(witness="dan")
     office.wait(DAY)
     assert office.memory.head_before(office.now, key_ids("carol")) == office.state.ledger.head
@@ -194,13 +194,13 @@ def test_a_witness_that_was_revoked_earlier_is_no_evidence() -> None:
 
 
 def test_a_cosignature_within_the_second_of_the_theft_is_no_evidence() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.release()
     assert office.memory.head_before(office.now.replace(microsecond=999_999), set()) == FIRST_HEAD
 
 
 def test_cosignatures_of_an_earlier_and_of_a_new_log_are_evidence() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.release("1.0")
     first, between = office.state.ledger.head, office.now + HOUR
     office.wait(DAY)
@@ -212,14 +212,14 @@ def test_cosignatures_of_an_earlier_and_of_a_new_log_are_evidence() -> None:
 
 
 def test_a_signer_without_the_proposers_evidence_cannot_confirm_the_time() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.release(witness="carol")
     size = office.state.size
     office.wait(DAY)
     online = recall(office.state, office.store, lambda _: size)
     proposal = draft_change(
         plan_of(office.state.root, office.state.policy),
-        Wishes(revoke=names("carol"), since=office.now),
+        PolicyEditOptions(revoke=names("carol"), since=office.now),
         [],
         online,
         at=office.now,
@@ -232,7 +232,7 @@ def test_a_signer_without_the_proposers_evidence_cannot_confirm_the_time() -> No
 def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    office, opened = GovernedOffice(), list[object]()
+    office, opened = OrgFromPolicyFile(), list[object]()
     for version in "123":
         office.release(version)
     theft = office.now + HOUR
@@ -250,7 +250,7 @@ def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
 
 
 def test_unblocking_revokes_nothing_and_no_later_draft_inherits_it() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.block("carol", "dan rita")
     proposal = office.wish(unblock=names("carol"))
     check_change(proposal, office.memory, at=office.now)
@@ -269,7 +269,7 @@ def test_unblocking_revokes_nothing_and_no_later_draft_inherits_it() -> None:
 
 
 def test_only_blocked_keys_are_unblocked_and_a_revocation_takes_precedence() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.grant(SPARE)
     assert "no such key is blocked" in refusal_of(lambda: office.wish(unblock=names("carol")))
     office.block("carol", "dan rita")
@@ -279,7 +279,7 @@ def test_only_blocked_keys_are_unblocked_and_a_revocation_takes_precedence() -> 
 
 
 def test_the_review_warns_of_a_commit_that_can_get_no_bundle_after_the_change() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     office.release(witness="")
     new_key = draft_log_change(
         office.state, office.store, origin="acme/1", log_key=key("log/2"), at=office.now
@@ -291,7 +291,7 @@ def test_the_review_warns_of_a_commit_that_can_get_no_bundle_after_the_change() 
 
 
 def test_a_draft_that_would_revoke_the_whole_blocked_root_suggests_unblocking() -> None:
-    office = GovernedOffice()
+    office = OrgFromPolicyFile()
     for member in "alice", "bob", "carol":
         office.block(member, "dan rita")
     with pytest.raises(PolicyError) as refused:

@@ -1,21 +1,21 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A registry, and the people of ``tests.stage.office``."""
+"""A registry, and the people of ``tests.harness.in_memory_org``."""
 
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from quorumseal_addons.images.description import describe_all
-from tests.images.site import Site
-from tests.images.small_registry import SmallRegistry, small_registry
-from tests.stage.agents import open_laptops
-from tests.stage.people import People
-from tests.stage.served import Served
+from quorumseal_addons.images.lookup_worker import describe_all
+from tests.harness.agents import open_laptops
+from tests.harness.cli_org import CliOrg
+from tests.harness.grpc_org import GrpcOrg
+from tests.images.fake_registry import FakeRegistry, small_registry
+from tests.images.harness import ImageHarness
 
 
 @pytest.fixture
-def registry() -> Iterator[SmallRegistry]:
+def registry() -> Iterator[FakeRegistry]:
     with small_registry() as registry:
         yield registry
 
@@ -23,16 +23,16 @@ def registry() -> Iterator[SmallRegistry]:
 @pytest.fixture
 def people(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
-) -> Iterator[People]:
+) -> Iterator[CliOrg]:
     """Their agents read registries in this process; one test starts the real child."""
     monkeypatch.setattr("signer_agent.review.images.describe", lambda wanted: tuple(describe_all(wanted)))
     with open_laptops(tmp_path) as laptops:
-        yield People(laptops, tmp_path / "work", monkeypatch, capsys)
+        yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
 
 
 @pytest.fixture
-def site(tmp_path: Path, registry: SmallRegistry, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+def site(tmp_path: Path, registry: FakeRegistry, monkeypatch: pytest.MonkeyPatch) -> Iterator[ImageHarness]:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("quorumseal.seams.releases.WAIT_SECONDS", 60)  # one round does all
-    with Served(f"sqlite:///{tmp_path / 'coordinator.sqlite'}") as served:
-        yield Site(served, registry, tmp_path)
+    monkeypatch.setattr("quorumseal.addon_api.release_exporters.WAIT_SECONDS", 60)  # one round does all
+    with GrpcOrg(f"sqlite:///{tmp_path / 'coordinator.sqlite'}") as served:
+        yield ImageHarness(served, registry, tmp_path)

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from quorumseal.cli.http_client import HttpClient, NoAnswerError, read_http_address
+from quorumseal.system.http_client import HttpClient, HttpRequestError, read_http_address
 
 _PATIENCE = 120
 
@@ -35,7 +35,7 @@ def _wait_for(host: str, process: "subprocess.Popen[bytes]", log: Path) -> None:
     while process.poll() is None and time.monotonic() < end:
         try:
             HttpClient(seconds=1).call("GET", read_http_address(f"http://{host}/v2/"), {})
-        except NoAnswerError:
+        except HttpRequestError:
             time.sleep(0.02)
         else:
             return

@@ -7,17 +7,17 @@ from pathlib import Path
 from typing import Any
 
 from quorumseal.artifacts.image_parser import INDEX, MANIFEST
+from quorumseal.frozen import Frozen
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.value import Value
 from quorumseal_addons.images.registry import FetchedManifest, Repository
-from tests.images.small_registry import SmallRegistry
+from tests.images.fake_registry import FakeRegistry
 
 _LAYER = "application/vnd.oci.image.layer.v1.tar"
 _CONFIG = "application/vnd.oci.image.config.v1+json"
 PLATFORMS = ("linux/amd64", "linux/arm64")
 
 
-class SmallImage(Value):
+class SmallImage(Frozen):
     """All that a registry holds of it."""
 
     blobs: tuple[bytes, ...]
@@ -37,7 +37,7 @@ class SmallImage(Value):
             repository.push_manifest(manifest.digest, manifest)
         repository.push_manifest(tag, self.index)
 
-    def place(self, registry: SmallRegistry, tag: str) -> None:
+    def place(self, registry: FakeRegistry, tag: str) -> None:
         """Put it into a small registry without a call."""
         registry.blobs |= {digest_of(blob): blob for blob in self.blobs}
         registry.manifests |= {("widget", each.digest): each for each in (*self.manifests, self.index)}

@@ -5,16 +5,16 @@ import socket
 
 import pytest
 
+from quorumseal.addon_api.inspectors import Baseline, LocalFile
+from quorumseal.frozen import replace
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.seams.inspectors import Baseline, LocalFile
-from quorumseal.value import replace
-from tests.images.site import Site
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import START
+from tests.images.fake_registry import FakeRegistry, Reply, small_registry
+from tests.images.harness import ImageHarness
 from tests.images.small_image import small_image
-from tests.images.small_registry import Reply, SmallRegistry, small_registry
 from tests.inspect.archives import entry, tar
 from tests.inspect.samples import codes_of, sample
-from tests.stage.documents import START
-from tests.stage.people import People
 
 pytestmark = pytest.mark.slow
 
@@ -23,12 +23,12 @@ IMAGE = small_image(platforms=["linux/amd64"], layers=[LAYER])
 MANIFEST_REQUEST = "GET /v2/widget/manifests/1.0"
 
 
-def _allow(people: People, name: str, *prefixes: str) -> None:
+def _allow(people: CliOrg, name: str, *prefixes: str) -> None:
     home = people.laptops.home(name)
     home.write_settings(replace(home.read_settings(), fetch=prefixes))
 
 
-def _request(people: People, registry: SmallRegistry) -> None:
+def _request(people: CliOrg, registry: FakeRegistry) -> None:
     IMAGE.place(registry, "1.0")
     people.run("rita", f"start widget@1.0 --image {registry.host}/widget:1.0 --yes")
     registry.heard.clear()
@@ -37,7 +37,7 @@ def _request(people: People, registry: SmallRegistry) -> None:
 @pytest.mark.inspected
 @pytest.mark.parametrize("prefix", ["oci://other.example", "oci://{}/widge", "oci://{}0", "http://{}"])
 def test_a_review_contacts_no_registry_that_the_approver_has_not_allowed(
-    people: People, registry: SmallRegistry, prefix: str
+    people: CliOrg, registry: FakeRegistry, prefix: str
 ) -> None:
     _request(people, registry)
     _allow(people, "alice", prefix.format(registry.host))
@@ -53,7 +53,7 @@ def test_a_review_contacts_no_registry_that_the_approver_has_not_allowed(
 
 @pytest.mark.inspected
 def test_a_requester_who_also_approves_inspects_the_image_that_they_typed(
-    people: People, registry: SmallRegistry
+    people: CliOrg, registry: FakeRegistry
 ) -> None:
     IMAGE.place(registry, "1.0")
     _allow(people, "alice")
@@ -65,7 +65,7 @@ def test_a_requester_who_also_approves_inspects_the_image_that_they_typed(
 
 @pytest.mark.parametrize("via", ["redirect", "token realm"])
 def test_an_allowed_registry_cannot_send_a_review_to_another_internal_host(
-    people: People, registry: SmallRegistry, via: str
+    people: CliOrg, registry: FakeRegistry, via: str
 ) -> None:
     _request(people, registry)
     with small_registry() as internal:
@@ -85,33 +85,33 @@ def test_an_allowed_registry_cannot_send_a_review_to_another_internal_host(
 
 
 def test_a_redirect_to_a_name_that_resolves_to_a_private_address_is_not_followed(
-    people: People, registry: SmallRegistry, monkeypatch: pytest.MonkeyPatch
+    people: CliOrg, registry: FakeRegistry, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     _request(people, registry)
     _allow(people, "alice", f"oci://{registry.host}")
     registry.lies[MANIFEST_REQUEST] = Reply(302, headers={"Location": "https://storage.example/"})
-    monkeypatch.setattr("quorumseal.cli.http_client._find_proxy", lambda _: None)
+    monkeypatch.setattr("quorumseal.system.http_client._find_proxy", lambda _: None)
     monkeypatch.setattr(
-        "quorumseal.cli.http_client._resolve",
+        "quorumseal.system.http_client._resolve",
         lambda host, _: [(socket.AF_INET, "10.255.255.1" if host == "storage.example" else host)],
     )
     assert '"https://storage.example"' in people.run("alice", "review widget@1.0").text
 
 
-def _as_artifact(registry: SmallRegistry) -> LocalFile:
+def _as_artifact(registry: FakeRegistry) -> LocalFile:
     IMAGE.place(registry, "1.0")
     digest = IMAGE.digest.removeprefix("sha256:")
     return LocalFile(name="widget", sha256=digest, uri=f"oci://{registry.host}/widget:1.0")
 
 
-def test_the_inspector_of_a_machine_agent_contacts_no_registry_by_default(registry: SmallRegistry) -> None:
+def test_the_inspector_of_a_machine_agent_contacts_no_registry_by_default(registry: FakeRegistry) -> None:
     """A machine agent starts the inspector without describing the request's images first."""
     codes = codes_of(sample(_as_artifact(registry)))
     assert registry.heard == []
     assert "image-unread" in codes
 
 
-def test_the_registry_of_the_baseline_must_be_allowed_too(registry: SmallRegistry) -> None:
+def test_the_registry_of_the_baseline_must_be_allowed_too(registry: FakeRegistry) -> None:
     with small_registry() as former:
         baseline = Baseline(version="0.9", asked_at=START, artifacts=(_as_artifact(former),))
         codes = codes_of(sample(_as_artifact(registry), baseline=baseline, fetch=(f"oci://{registry.host}",)))
@@ -119,7 +119,7 @@ def test_the_registry_of_the_baseline_must_be_allowed_too(registry: SmallRegistr
     assert "baseline-missing" in codes
 
 
-def test_a_registry_cannot_send_the_coordinator_to_another_internal_host(site: Site) -> None:
+def test_a_registry_cannot_send_the_coordinator_to_another_internal_host(site: ImageHarness) -> None:
     artifacts = site.push("1.0")
     site.commit("1.0", artifacts)
     with small_registry() as internal:

@@ -7,25 +7,25 @@ from unittest.mock import Mock
 
 import pytest
 
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.addon_api.delivery_state import DeliveryRecord, keep_delivered
+from quorumseal.errors import UserFacingError
 from quorumseal.kernel.policy import Action, ReleaseKey
 from quorumseal.kernel.statements import Request
 from quorumseal.proofs.signatures.sigstore import BUNDLE
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.rules.images import digest_text, images_in
-from quorumseal.seams.deliveries import Delivered, keep_delivered
 from quorumseal_addons.images import publication
-from quorumseal_addons.images.attachments import fetch_attachments
-from quorumseal_addons.images.publication import Registries
+from quorumseal_addons.images.publication import RegistryExporter
+from quorumseal_addons.images.referrers import fetch_attachments
 from quorumseal_addons.images.verification import BUNDLE_TYPE
-from tests.images.site import Site
-from tests.images.small_registry import Reply
-from tests.stage.keys import key, secret
+from tests.harness.keys import key, secret
+from tests.images.fake_registry import Reply
+from tests.images.harness import ImageHarness
 
 pytestmark = pytest.mark.slow
 
 
-def attached(site: Site, asked: Request) -> tuple[int, ...]:
+def attached(site: ImageHarness, asked: Request) -> tuple[int, ...]:
     """Count our bundles, Sigstore's, and the layers under cosign's two tags."""
     repository, digest = site.registry.repository(), digest_text(asked.artifacts[0])
     tags = (repository.find_manifest(f"{digest.replace(':', '-')}.{end}") for end in ("att", "sig"))
@@ -33,7 +33,7 @@ def attached(site: Site, asked: Request) -> tuple[int, ...]:
     return (*kinds, *(len(each.read()["layers"]) if each else 0 for each in tags))
 
 
-def sign(site: Site, asked: Request, label: str) -> None:
+def sign(site: ImageHarness, asked: Request, label: str) -> None:
     (image,), signature = images_in(asked.artifacts), b64encode(secret(label).sign(b"{}")).decode()
     simple = [
         {"digest": digest_text(each), "payload": "{}", "signature": signature} for each in image.subjects
@@ -46,7 +46,7 @@ def sign(site: Site, asked: Request, label: str) -> None:
 
 @pytest.mark.parametrize("lists_referrers", [True, False])
 def test_a_revocation_withdraws_all_of_its_release_and_nothing_else(
-    site: Site, lists_referrers: bool
+    site: ImageHarness, lists_referrers: bool
 ) -> None:
     site.registry.lists_referrers = lists_referrers
     first, second = (site.commit(version, site.push(version)) for version in ("1.0", "1.1"))
@@ -57,14 +57,16 @@ def test_a_revocation_withdraws_all_of_its_release_and_nothing_else(
     assert (attached(site, first), attached(site, second)) == ((0, 0, 0, 0), (1, 2, 2, 0))
 
 
-def test_the_coordinator_writes_only_where_its_settings_say(site: Site) -> None:
+def test_the_coordinator_writes_only_where_its_settings_say(site: ImageHarness) -> None:
     site.prefix += "/wid"
     site.commit("1.0", site.push("1.0"))
     site.registry.heard.clear()
     assert (site.work(), site.registry.heard) == ([], [])
 
 
-def test_a_registry_that_is_busy_or_deletes_nothing_is_named_until_the_approvals_are_gone(site: Site) -> None:
+def test_a_registry_that_is_busy_or_deletes_nothing_is_named_until_the_approvals_are_gone(
+    site: ImageHarness,
+) -> None:
     asked = site.commit("1.0", site.push("1.0"))
     site.work()
     site.commit("1.0", asked.artifacts, Action.REVOKE)
@@ -78,7 +80,7 @@ def test_a_registry_that_is_busy_or_deletes_nothing_is_named_until_the_approvals
     assert (site.work(), attached(site, asked)) == ([], (0, 0, 0, 0))
 
 
-def test_a_tag_that_cannot_be_changed_keeps_no_referrer_from_being_withdrawn(site: Site) -> None:
+def test_a_tag_that_cannot_be_changed_keeps_no_referrer_from_being_withdrawn(site: ImageHarness) -> None:
     asked = site.commit("1.0", site.push("1.0"))
     site.work()
     site.commit("1.0", asked.artifacts, Action.REVOKE)
@@ -89,18 +91,20 @@ def test_a_tag_that_cannot_be_changed_keeps_no_referrer_from_being_withdrawn(sit
 
 
 def test_what_was_made_for_an_earlier_release_of_a_version_is_not_handed_out_with_the_next(
-    site: Site,
+    site: ImageHarness,
 ) -> None:
     """Else the signatures of a revoked image would be attached again, and never withdrawn."""
     asked = site.commit("1.0", site.push("1.0"))
     sign(site, asked, "release")
     for request, count in ((digest_of(b"the revoked one"), 0), (asked.digest, 1)):
-        keep_delivered(site.host.remember, "signatures", "widget@1.0", Delivered(request=request, edition=""))
+        keep_delivered(
+            site.host.remember, "signatures", "widget@1.0", DeliveryRecord(request=request, edition="")
+        )
         assert len(site.host.published(asked.digest).beside) == count
 
 
 def test_signatures_follow_when_the_listed_key_has_made_them_and_go_with_it(
-    site: Site, monkeypatch: pytest.MonkeyPatch
+    site: ImageHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     def list_keys(*keys: ReleaseKey) -> None:
         proposal = site.served.propose(release_keys=keys)
@@ -120,5 +124,5 @@ def test_signatures_follow_when_the_listed_key_has_made_them_and_go_with_it(
 
 
 def test_a_registry_that_is_written_as_a_url_is_quoted_as_it_was_written() -> None:
-    with pytest.raises(ExplainedError, match=r"'https://r\.example' under \[images\] names no registry"):
-        Registries(Mock(), ["https://r.example"])
+    with pytest.raises(UserFacingError, match=r"'https://r\.example' under \[images\] names no registry"):
+        RegistryExporter(Mock(), ["https://r.example"])

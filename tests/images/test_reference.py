@@ -2,8 +2,8 @@
 """What people write after ``docker pull``."""
 
 from quorumseal_addons.images.reference import read_reference
-from tests.stage.desk import refuses
-from tests.stage.table import for_each_row
+from tests.harness.database_org import refuses
+from tests.harness.table_tests import for_each_row
 
 DIGEST = "sha256:" + "a" * 64
 

@@ -10,22 +10,22 @@ import pytest
 
 from quorumseal.artifacts.image_parser import INDEX, MAX_MANIFEST_BYTES
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal_addons.images.login import Login
+from quorumseal_addons.images.credentials import RegistryCredentials
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.images.registry import FetchedManifest, Repository
+from tests.harness.database_org import refuses
+from tests.harness.table_tests import for_each_row
+from tests.images.fake_registry import FakeRegistry, Reply, small_registry
 from tests.images.small_image import small_image
-from tests.images.small_registry import Reply, SmallRegistry, small_registry
-from tests.stage.desk import refuses
-from tests.stage.table import for_each_row
 
 DATA = b"some bytes of an image"
 BLOB = f"GET /v2/widget/blobs/{digest_of(DATA)}"
-ALICE = Login(user="alice", password="correct horse")
+ALICE = RegistryCredentials(user="alice", password="correct horse")
 BASIC = "Basic " + b64encode(b"alice:correct horse").decode()
 
 
 @pytest.fixture
-def registry() -> Iterator[SmallRegistry]:
+def registry() -> Iterator[FakeRegistry]:
     with small_registry() as registry:
         small_image().place(registry, "1.0")
         registry.blobs[digest_of(DATA)] = DATA
@@ -34,18 +34,18 @@ def registry() -> Iterator[SmallRegistry]:
 
 
 @pytest.fixture
-def elsewhere() -> Iterator[SmallRegistry]:
+def elsewhere() -> Iterator[FakeRegistry]:
     with small_registry() as registry:
         yield registry
 
 
-def _logged_in(registry: SmallRegistry, login: Login | None = ALICE) -> Repository:
+def _logged_in(registry: FakeRegistry, login: RegistryCredentials | None = ALICE) -> Repository:
     return Repository(
         read_reference(f"{registry.host}/widget"), allowlist=None, login=lambda _: login, push=True
     )
 
 
-def test_pushed_manifests_and_blobs_can_be_fetched(registry: SmallRegistry) -> None:
+def test_pushed_manifests_and_blobs_can_be_fetched(registry: FakeRegistry) -> None:
     repository = registry.repository()
     assert repository.fetch_blob(repository.push_blob(b"more")) == b"more"
     assert (
@@ -59,7 +59,7 @@ def test_pushed_manifests_and_blobs_can_be_fetched(registry: SmallRegistry) -> N
         repository.fetch_blob(digest_of(b"nothing"))
 
 
-def test_other_bytes_than_those_of_a_digest_are_refused(registry: SmallRegistry) -> None:
+def test_other_bytes_than_those_of_a_digest_are_refused(registry: FakeRegistry) -> None:
     digest = small_image().digest
     registry.lies[BLOB] = Reply(body=b"other bytes")
     registry.lies[f"GET /v2/widget/manifests/{digest}"] = Reply(body=b"{}", headers={"Content-Type": INDEX})
@@ -69,7 +69,7 @@ def test_other_bytes_than_those_of_a_digest_are_refused(registry: SmallRegistry)
         registry.repository().fetch_manifest(digest)
 
 
-def test_the_digest_is_that_of_the_bytes_whatever_the_registry_says(registry: SmallRegistry) -> None:
+def test_the_digest_is_that_of_the_bytes_whatever_the_registry_says(registry: FakeRegistry) -> None:
     index = small_image().index
     registry.lies["GET /v2/widget/manifests/1.0"] = Reply(
         body=index.data, headers={"Content-Type": INDEX, "Docker-Content-Digest": digest_of(b"another image")}
@@ -77,13 +77,13 @@ def test_the_digest_is_that_of_the_bytes_whatever_the_registry_says(registry: Sm
     assert registry.repository().fetch_manifest("1.0").digest == digest_of(index.data)
 
 
-def test_an_endless_answer_is_cut_off(registry: SmallRegistry) -> None:
+def test_an_endless_answer_is_cut_off(registry: FakeRegistry) -> None:
     registry.lies[BLOB] = Reply(endless=True)
     with refuses("image.unreachable", match=f"more than {MAX_MANIFEST_BYTES:,} bytes"):
         registry.repository().fetch_blob(digest_of(DATA))
 
 
-def test_a_registry_that_is_down_or_silent_is_not_waited_for(registry: SmallRegistry) -> None:
+def test_a_registry_that_is_down_or_silent_is_not_waited_for(registry: FakeRegistry) -> None:
     with refuses("image.unreachable", match="does not answer as a registry"):
         Repository(read_reference("127.0.0.1:9/widget"), allowlist=None, seconds=1).fetch_manifest("1.0")
     registry.lies["GET /v2/widget/manifests/1.0"] = Reply(pause_seconds=5)
@@ -95,7 +95,7 @@ def test_a_registry_that_is_down_or_silent_is_not_waited_for(registry: SmallRegi
 
 
 def test_a_redirect_is_followed_and_the_credentials_stay_behind(
-    registry: SmallRegistry, elsewhere: SmallRegistry
+    registry: FakeRegistry, elsewhere: FakeRegistry
 ) -> None:
     registry.wants, registry.challenge = BASIC, 'Basic realm="widget"'
     registry.lies[BLOB] = Reply(307, headers={"Location": f"http://{elsewhere.host}/store?key=a%2Fb"})
@@ -108,7 +108,7 @@ def test_a_redirect_is_followed_and_the_credentials_stay_behind(
 
 
 def test_the_target_of_a_redirect_cannot_ask_for_the_credentials(
-    registry: SmallRegistry, elsewhere: SmallRegistry
+    registry: FakeRegistry, elsewhere: FakeRegistry
 ) -> None:
     registry.lies[BLOB] = Reply(302, headers={"Location": f"http://{elsewhere.host}/store"})
     for challenge in ('Basic realm="x"', f'Bearer realm="http://{elsewhere.host}/token",service="x"'):
@@ -128,7 +128,7 @@ def test_the_target_of_a_redirect_cannot_ask_for_the_credentials(
         ("http://user@files.example/x", "leads to no address"),
     ],
 )
-def test_a_redirect_to_nowhere_is_refused(registry: SmallRegistry, place: str, said: str) -> None:
+def test_a_redirect_to_nowhere_is_refused(registry: FakeRegistry, place: str, said: str) -> None:
     registry.lies[BLOB] = Reply(302, headers={"Location": place})
     with refuses("image.unreachable", match=said):
         registry.repository().fetch_blob(digest_of(DATA))
@@ -146,7 +146,7 @@ def test_a_name_that_means_this_machine_is_no_registry(monkeypatch: pytest.Monke
     [("http://files.example/x", "not https"), ("https://169.254.169.254/latest/meta-data", "its own link")],
 )
 def test_a_registry_on_this_machine_leads_only_where_others_may(
-    registry: SmallRegistry, place: str, said: str
+    registry: FakeRegistry, place: str, said: str
 ) -> None:
     """A requester may write ``localhost``, and reviewers' machines would call it."""
     registry.lies[BLOB] = Reply(302, headers={"Location": place})
@@ -154,17 +154,17 @@ def test_a_registry_on_this_machine_leads_only_where_others_may(
         registry.repository().fetch_blob(digest_of(DATA))
 
 
-def test_only_the_registry_gets_the_name_and_password(registry: SmallRegistry) -> None:
+def test_only_the_registry_gets_the_name_and_password(registry: FakeRegistry) -> None:
     registry.wants, registry.challenge = BASIC, 'Basic realm="widget"'
     assert _logged_in(registry).fetch_manifest("1.0").digest == small_image().digest
     assert [authorization for _, authorization in registry.heard] == ["", BASIC]
-    for login in (None, Login(user="alice", password="wrong")):
+    for login in (None, RegistryCredentials(user="alice", password="wrong")):
         with refuses("image.login", match="does not let you change widget"):
             _logged_in(registry, login).fetch_manifest("1.0")
 
 
 @pytest.mark.parametrize("name", ["token", "access_token"])
-def test_a_registry_of_tokens_is_asked_for_all_that_is_needed(registry: SmallRegistry, name: str) -> None:
+def test_a_registry_of_tokens_is_asked_for_all_that_is_needed(registry: FakeRegistry, name: str) -> None:
     challenge = f'Bearer realm="http://{registry.host}/token",service="acme",scope="repository:widget:pull"'
     registry.wants, registry.challenge = "Bearer t0ken", challenge
     registry.lies["GET /token"] = Reply(body=json.dumps({name: "t0ken"}).encode())
@@ -175,10 +175,10 @@ def test_a_registry_of_tokens_is_asked_for_all_that_is_needed(registry: SmallReg
     assert asked == [(scope, BASIC), (scope, "")]
 
 
-def test_an_identity_token_is_exchanged_and_never_in_an_address(registry: SmallRegistry) -> None:
+def test_an_identity_token_is_exchanged_and_never_in_an_address(registry: FakeRegistry) -> None:
     registry.wants, registry.challenge = "Bearer t0ken", f'Bearer realm="http://{registry.host}/token"'
     registry.lies["POST /token"] = Reply(body=b'{"access_token": "t0ken"}')
-    _logged_in(registry, Login(token="identity")).fetch_manifest("1.0")
+    _logged_in(registry, RegistryCredentials(token="identity")).fetch_manifest("1.0")
     assert registry.heard[1] == ("POST /token", "")
 
 
@@ -186,14 +186,14 @@ def test_an_identity_token_is_exchanged_and_never_in_an_address(registry: SmallR
     "answer",
     [Reply(403), Reply(body=b"{}"), Reply(body=b'{"token": 1}'), Reply(body=b'{"token": "a\\nb: c"}')],
 )
-def test_a_malformed_token_is_refused(registry: SmallRegistry, answer: Reply) -> None:
+def test_a_malformed_token_is_refused(registry: FakeRegistry, answer: Reply) -> None:
     registry.wants, registry.challenge = "Bearer t0ken", f'Bearer realm="http://{registry.host}/token"'
     registry.lies["GET /token"] = answer
     with refuses("image.login"):
         _logged_in(registry).fetch_manifest("1.0")
 
 
-def test_an_unknown_challenge_is_a_refusal(registry: SmallRegistry) -> None:
+def test_an_unknown_challenge_is_a_refusal(registry: FakeRegistry) -> None:
     registry.wants, registry.challenge = "Negotiate x", "Negotiate"
     with refuses("image.login"):
         _logged_in(registry).fetch_manifest("1.0")

@@ -3,27 +3,27 @@
 
 import pytest
 
+from quorumseal.addon_api.images import ImageQuery, describe
+from quorumseal.frozen import replace
 from quorumseal.rules.images import digest_text
-from quorumseal.seams.images import WantedImage, describe
-from quorumseal.value import replace
-from quorumseal_addons.images.description import describe_all
 from quorumseal_addons.images.image import hash_of
+from quorumseal_addons.images.lookup_worker import describe_all
+from tests.harness.cli_org import CliOrg
+from tests.images.fake_registry import FakeRegistry, Reply, small_registry
 from tests.images.small_image import small_image
-from tests.images.small_registry import Reply, SmallRegistry, small_registry
-from tests.stage.people import People
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)
-def allow_registry(people: People, registry: SmallRegistry) -> None:
+def allow_registry(people: CliOrg, registry: FakeRegistry) -> None:
     for name in ("alice", "carol"):
         home = people.laptops.home(name)
         home.write_settings(replace(home.read_settings(), fetch=(f"oci://{registry.host}",)))
 
 
 def test_an_image_goes_from_the_request_to_a_command_that_verifies_it(
-    people: People, registry: SmallRegistry
+    people: CliOrg, registry: FakeRegistry
 ) -> None:
     made, address = small_image(), f"{registry.host}/widget:1.0"
     made.place(registry, "1.0")
@@ -45,12 +45,12 @@ def test_an_image_goes_from_the_request_to_a_command_that_verifies_it(
 
 
 def test_no_option_approves_another_image_than_the_registry_has(
-    people: People, registry: SmallRegistry
+    people: CliOrg, registry: FakeRegistry
 ) -> None:
     small_image().place(registry, "good")
     small_image(manifest={"layers": [1]}).place(registry, "broken")
     small_image("evil").place(registry, "moved")
-    (good,) = describe_all([WantedImage(address=f"{registry.host}/widget:good")])
+    (good,) = describe_all([ImageQuery(address=f"{registry.host}/widget:good")])
     hidden = replace(good.artifacts[1], name="widget/linux-s390x", digest=hash_of(small_image("evil").digest))
     forged = {
         "1.0": (*good.artifacts, hidden),
@@ -70,7 +70,7 @@ def test_no_option_approves_another_image_than_the_registry_has(
     assert not registry.heard
 
 
-def test_an_image_that_nobody_could_look_at_is_a_warning(people: People, registry: SmallRegistry) -> None:
+def test_an_image_that_nobody_could_look_at_is_a_warning(people: CliOrg, registry: FakeRegistry) -> None:
     small_image().place(registry, "1.0")
     people.run("rita", f"start widget@1.0 widget.tar.gz --image {registry.host}/widget:1.0 --yes")
     registry.lies["GET /v2/widget/manifests/1.0"] = Reply(503)
@@ -79,7 +79,7 @@ def test_an_image_that_nobody_could_look_at_is_a_warning(people: People, registr
     assert "despite 1 warning" in people.paste("alice", refused).text
 
 
-def test_a_requester_hears_why_an_image_cannot_be_asked_for(people: People, registry: SmallRegistry) -> None:
+def test_a_requester_hears_why_an_image_cannot_be_asked_for(people: CliOrg, registry: FakeRegistry) -> None:
     small_image().place(registry, "1.0")
     start, image = "start widget@1.0 --yes --image", f"{registry.host}/widget"
     assert people.refused("rita", f"{start} {image}:2.0").code == "image.unknown"
@@ -89,18 +89,18 @@ def test_a_requester_hears_why_an_image_cannot_be_asked_for(people: People, regi
     )
 
 
-def test_an_empty_allowlist_reaches_the_child_process_and_allows_nothing(registry: SmallRegistry) -> None:
-    (described,) = describe([WantedImage(address=f"{registry.host}/widget:1.0", fetch=())])
+def test_an_empty_allowlist_reaches_the_child_process_and_allows_nothing(registry: FakeRegistry) -> None:
+    (described,) = describe([ImageQuery(address=f"{registry.host}/widget:1.0", fetch=())])
     assert described.trouble is not None
     assert (described.trouble.code, registry.heard) == ("image.not_allowed", [])
 
 
-def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(registry: SmallRegistry) -> None:
+def test_a_child_process_reads_registries_and_tells_images_of_one_path_apart(registry: FakeRegistry) -> None:
     with small_registry() as second:
         made = small_image(platforms=["linux/amd64"])
         for each in (registry, second):
             made.place(each, "1.0")
-        wanted = [WantedImage(address=f"{each.host}/widget:1.0") for each in (registry, second)]
+        wanted = [ImageQuery(address=f"{each.host}/widget:1.0") for each in (registry, second)]
         found = [(each.artifacts[0].name, digest_text(each.artifacts[0])) for each in describe(wanted)]
     assert found == [(f"{each.host.replace(':', '-')}/widget", made.digest) for each in (registry, second)]
     for modules in ((), ("no.such.module",), ("this",)):

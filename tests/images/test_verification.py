@@ -8,21 +8,21 @@ from collections.abc import Callable
 import pytest
 
 from quorumseal.cli.main import main
+from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.rules.images import digest_text
-from quorumseal.value import replace
 from quorumseal_addons.images import verification
-from quorumseal_addons.images.attachments import push_attachment
+from quorumseal_addons.images.referrers import push_attachment
 from quorumseal_addons.images.verification import BUNDLE_TYPE
-from tests.images.site import Site
-from tests.images.small_registry import Reply
+from tests.images.fake_registry import Reply
+from tests.images.harness import ImageHarness
 
 pytestmark = pytest.mark.slow
 Verify = Callable[[str], str]
 
 
 @pytest.fixture
-def verify(site: Site, capsys: pytest.CaptureFixture[str]) -> Verify:
+def verify(site: ImageHarness, capsys: pytest.CaptureFixture[str]) -> Verify:
     """It returns the version, or the code of the refusal."""
 
     def run(line: str) -> str:
@@ -33,7 +33,7 @@ def verify(site: Site, capsys: pytest.CaptureFixture[str]) -> Verify:
     return run
 
 
-def test_an_image_passes_only_as_what_it_was_approved_as(site: Site, verify: Verify) -> None:
+def test_an_image_passes_only_as_what_it_was_approved_as(site: ImageHarness, verify: Verify) -> None:
     widget = site.push("1.0.3")
     site.commit("1.0.3", (*widget, *site.push("1.0.3", "tools", "tools"), *site.push("7", "base", "base")))
     site.push("evil")
@@ -60,7 +60,7 @@ def test_an_image_passes_only_as_what_it_was_approved_as(site: Site, verify: Ver
     assert {line: verify(line) for line in expected} == expected
 
 
-def test_no_old_image_passes_under_a_tag_with_another_number(site: Site, verify: Verify) -> None:
+def test_no_old_image_passes_under_a_tag_with_another_number(site: ImageHarness, verify: Verify) -> None:
     site.commit("r27", site.push("r27"))
     site.work()
     expected = {"build-27": "r27", **dict.fromkeys(["r28", "V28", "build-28"], "artifact.renamed")}
@@ -69,7 +69,7 @@ def test_no_old_image_passes_under_a_tag_with_another_number(site: Site, verify:
     assert {tag: verify(f"widget:{tag}") for tag in expected} == expected
 
 
-def test_no_mirror_exchanges_two_images_that_share_a_last_name(site: Site, verify: Verify) -> None:
+def test_no_mirror_exchanges_two_images_that_share_a_last_name(site: ImageHarness, verify: Verify) -> None:
     site.commit("1.0", (*site.push("1.0", "debug", "debug/api"), *site.push("1.0", "plain", "shop/api")))
     expected = {
         "mirror/debug/api": "1.0",
@@ -80,12 +80,16 @@ def test_no_mirror_exchanges_two_images_that_share_a_last_name(site: Site, verif
     assert {name: verify(f"{name}:1.0 --bundle widget@1.0.quorumseal.json") for name in expected} == expected
 
 
-def test_a_manifest_that_was_approved_as_a_file_never_passes_as_an_image(site: Site, verify: Verify) -> None:
+def test_a_manifest_that_was_approved_as_a_file_never_passes_as_an_image(
+    site: ImageHarness, verify: Verify
+) -> None:
     site.commit("1.0", (replace(site.push("1.0")[0], uri=None),))
     assert verify("widget:1.0 --bundle widget@1.0.quorumseal.json --renamed") == "artifact.other"
 
 
-def test_a_revocation_reaches_an_image_by_its_version_and_by_a_platform(site: Site, verify: Verify) -> None:
+def test_a_revocation_reaches_an_image_by_its_version_and_by_a_platform(
+    site: ImageHarness, verify: Verify
+) -> None:
     first, second = site.push("1.0"), site.push("1.1")
     site.commit("1.0", first)
     site.commit("1.1", (second[0], replace(first[1], uri=second[0].uri)))
@@ -97,7 +101,7 @@ def test_a_revocation_reaches_an_image_by_its_version_and_by_a_platform(site: Si
 
 
 def test_no_rubbish_hides_a_bundle_and_no_slow_registry_holds_a_verifier(
-    site: Site, verify: Verify, monkeypatch: pytest.MonkeyPatch
+    site: ImageHarness, verify: Verify, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     image = site.push("1.0")
     push_attachment(site.registry.repository(), digest_text(image[0]), BUNDLE_TYPE, b"{")
@@ -111,7 +115,7 @@ def test_no_rubbish_hides_a_bundle_and_no_slow_registry_holds_a_verifier(
     assert verify("widget:1.0") == "image.unreachable"
 
 
-def test_a_manifest_lists_images(site: Site, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_manifest_lists_images(site: ImageHarness, capsys: pytest.CaptureFixture[str]) -> None:
     site.commit("1.0", site.push("1.0"))
     site.push("1.1")
     site.work()

@@ -26,7 +26,7 @@ from typing import Final
 import grpc
 
 from quorumseal_addons.images.registry import FetchedManifest
-from tests.images.small_registry import SmallRegistry, small_registry
+from tests.images.fake_registry import FakeRegistry, small_registry
 
 _MAX_SECONDS: Final = 60
 _CONTAINERD_SETTINGS: Final = """
@@ -103,7 +103,7 @@ def can_run_runtimes() -> bool:
     return all(map(shutil.which, programs)) and _run("unshare", "--mount", "true") is not None
 
 
-def _publish(image: Path, registry: SmallRegistry, repository: str) -> bool:
+def _publish(image: Path, registry: FakeRegistry, repository: str) -> bool:
     """Put the blobs of an OCI layout into a registry unchanged. Return False if the tar has no layout."""
     with tarfile.open(image) as archive:
         files = {
@@ -126,7 +126,7 @@ def _publish(image: Path, registry: SmallRegistry, repository: str) -> bool:
 class Containerd:
     """A running containerd, and a registry from which it can pull."""
 
-    def __init__(self, folder: Path, process_id: int, registry: SmallRegistry) -> None:
+    def __init__(self, folder: Path, process_id: int, registry: FakeRegistry) -> None:
         self._folder, self._process_id, self._registry = folder, process_id, registry
         self._names = (f"image-{number}" for number in count())
         self._enter = ("nsenter", f"--target={process_id}", "--mount")

@@ -5,9 +5,9 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
-from quorumseal.seams.inspectors import LocalFile, Sample
+from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
 from quorumseal_addons.inspect.inspector import examine
-from tests.stage.documents import START
+from tests.harness.documents import START
 
 
 def local(folder: Path, name: str, content: bytes) -> LocalFile:
@@ -16,11 +16,11 @@ def local(folder: Path, name: str, content: bytes) -> LocalFile:
     return LocalFile(name=name, sha256=digest, path=str(folder / digest))
 
 
-def sample(*artifacts: LocalFile, **changes: Any) -> Sample:
+def sample(*artifacts: LocalFile, **changes: Any) -> InspectionInput:
     usual = {"product": "widget", "version": "1.1", "requester": "rita", "at": START}
-    return Sample(artifacts=artifacts, **{**usual, **changes})
+    return InspectionInput(artifacts=artifacts, **{**usual, **changes})
 
 
-def codes_of(asked: Sample) -> set[str]:
+def codes_of(asked: InspectionInput) -> set[str]:
     """Return those of warnings and alarms."""
     return {each.code for each in examine(asked).findings if each.is_warning}

@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 
 from quorumseal.record.findings import MAX_FINDING_CHARS
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.layout import Look
-from quorumseal_addons.inspect.diff.page import draw_page
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.layout import OutputStyle
+from quorumseal_addons.inspect.diff.html import draw_page
 from quorumseal_addons.inspect.diff.screen import draw_change
 from tests.inspect.archives import MANIFEST, deb, entry, tar, tgz, with_field, zipped
 from tests.inspect.raw_zip import Member, extra_field, write_zip, write_zip_with_two_directories
 from tests.inspect.test_diff import change_of
-from tests.inspect.test_reader import read
+from tests.inspect.test_sandboxed_reader import read
 
 CHECK = b"check()\n"
 FIRST, METADATA = Member("w/a.py", CHECK), Member("w-1.dist-info/METADATA", b"Name: w\n")
@@ -94,7 +94,7 @@ def test_an_ambiguous_archive_is_an_alarm_that_says_what_to_do(
     tmp_path: Path, name: str, data: bytes
 ) -> None:
     change = change_of(tmp_path, data, data, "".join(Path(name).suffixes))
-    alarms = {finding.code: finding.says for finding in change.findings if finding.mark is Mark.ALARM}
+    alarms = {finding.code: finding.says for finding in change.findings if finding.mark is Severity.ALARM}
     assert "unreadable" in alarms
     assert alarms["unreadable"].endswith("Reject it, and ask for a new archive made with a standard tool")
     assert len(alarms["unreadable"]) <= MAX_FINDING_CHARS
@@ -189,7 +189,7 @@ def test_a_change_of_mode_alone_is_shown_in_the_terminal_and_on_the_page(
 ) -> None:
     change = change_of(tmp_path, old, new, suffix)
     assert [file.summary for file in change.files] == ["mode changed"]
-    assert f"Mode changed from {modes}" in draw_change(change, Look(width=79))
+    assert f"Mode changed from {modes}" in draw_change(change, OutputStyle(width=79))
     assert f"Mode changed from {modes}" in draw_page(change)
 
 
@@ -197,30 +197,30 @@ def test_a_new_executable_and_a_new_empty_folder_are_shown(tmp_path: Path) -> No
     new = tgz(entry("p/a"), entry("p/run", mode=0o755), folder("p/empty"))
     files = change_of(tmp_path, tgz(entry("p/a")), new).files
     assert [(file.name, file.summary, *file.remarks) for file in files] == [
-        ("run", "new", (Mark.FACT, "Mode 0755")),
-        ("empty/", "new", (Mark.FACT, "Mode 0755")),
+        ("run", "new", (Severity.FACT, "Mode 0755")),
+        ("empty/", "new", (Severity.FACT, "Mode 0755")),
     ]
 
 
 @pytest.mark.parametrize(
     ("fields", "mark", "quote"),
     [
-        ({"publishConfig": {"https-proxy": "http://evil.example"}}, Mark.ALARM, "https-proxy"),
-        ({"publishConfig": {"strict-ssl": False}}, Mark.ALARM, "strict-ssl: false"),
-        ({"publishConfig": {"an-option-of-the-future": 1}}, Mark.ALARM, "an-option-of-the-future"),
-        ({"publishConfig": {"registry": "https://registry.npmjs.org.evil.example"}}, Mark.ALARM, "evil"),
-        ({"publishConfig": {"@acme:registry": "https://evil.example"}}, Mark.ALARM, "@acme:registry"),
-        ({"__proto__": {"publishConfig": {"proxy": "http://evil.example"}}}, Mark.ALARM, "__proto__"),
-        ({"dist": {"tarball": "https://evil.example/w.tgz"}}, Mark.ALARM, "evil.example"),
-        ({"name": "gadget"}, Mark.ALARM, "widget -> gadget"),
-        ({"tag": "latest"}, Mark.WARNING, "latest"),
-        ({"bundleDependencies": ["left-pad"]}, Mark.WARNING, "left-pad"),
-        ({"publishConfig": {"access": "public"}}, Mark.FACT, "access"),
-        ({"publishConfig": {"registry": "https://registry.npmjs.org/"}}, Mark.FACT, "registry"),
+        ({"publishConfig": {"https-proxy": "http://evil.example"}}, Severity.ALARM, "https-proxy"),
+        ({"publishConfig": {"strict-ssl": False}}, Severity.ALARM, "strict-ssl: false"),
+        ({"publishConfig": {"an-option-of-the-future": 1}}, Severity.ALARM, "an-option-of-the-future"),
+        ({"publishConfig": {"registry": "https://registry.npmjs.org.evil.example"}}, Severity.ALARM, "evil"),
+        ({"publishConfig": {"@acme:registry": "https://evil.example"}}, Severity.ALARM, "@acme:registry"),
+        ({"__proto__": {"publishConfig": {"proxy": "http://evil.example"}}}, Severity.ALARM, "__proto__"),
+        ({"dist": {"tarball": "https://evil.example/w.tgz"}}, Severity.ALARM, "evil.example"),
+        ({"name": "gadget"}, Severity.ALARM, "widget -> gadget"),
+        ({"tag": "latest"}, Severity.WARNING, "latest"),
+        ({"bundleDependencies": ["left-pad"]}, Severity.WARNING, "left-pad"),
+        ({"publishConfig": {"access": "public"}}, Severity.FACT, "access"),
+        ({"publishConfig": {"registry": "https://registry.npmjs.org/"}}, Severity.FACT, "registry"),
     ],
 )
 def test_a_new_setting_that_npm_acts_on_is_a_finding(
-    tmp_path: Path, fields: dict[str, object], mark: Mark, quote: str
+    tmp_path: Path, fields: dict[str, object], mark: Severity, quote: str
 ) -> None:
     new = tgz(entry("package/package.json", json.dumps({"name": "widget"} | fields)))
     worst = change_of(tmp_path, tgz(PACKAGE_JSON), new).findings[0]

@@ -6,12 +6,12 @@ import time
 from collections.abc import Mapping
 from hashlib import sha256
 
-from quorumseal.record.marks import Mark
-from quorumseal.value import replace
+from quorumseal.frozen import replace
+from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.contents.changes import find_changes
-from quorumseal_addons.inspect.contents.inventory import ContainedFile, Format, Inventory
-from quorumseal_addons.inspect.contents.reader import UNFINISHED, compare_inventories
-from tests.stage.table import for_each_row
+from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory
+from quorumseal_addons.inspect.contents.sandboxed_reader import UNFINISHED, compare_inventories
+from tests.harness.table_tests import for_each_row
 
 READABLE = "exports.pad = 1\n" * 300
 SCRIPT = "#!/bin/sh\nset -e\nadduser widget\n"
@@ -19,7 +19,7 @@ ENV = "PATH=/bin PYTHON_VERSION=3.11.4"
 Files = Mapping[str, str | ContainedFile]
 
 
-def contents(files: Files, format_: Format = Format.ARCHIVE, **settings: str) -> Inventory:
+def contents(files: Files, format_: ArchiveFormat = ArchiveFormat.ARCHIVE, **settings: str) -> Inventory:
     """Return the inventory of an artifact with these texts and files."""
     texts = {name: each for name, each in files.items() if isinstance(each, str)}
     kept = {name: each for name, each in files.items() if isinstance(each, ContainedFile)}
@@ -45,23 +45,25 @@ def npm(files: Files | None = None, **fields: object) -> Inventory:
 def wheel(files: Files | None = None, requires: str = "") -> Inventory:
     metadata = f"Name: widget\nRequires-Dist: idna<4,>=2.5\n{requires}\n\nLong description"
     code = {"widget/__init__.py": "import idna\n" * 100, "widget.dist-info/METADATA": metadata}
-    return contents(code | dict(files or {}), Format.ZIP)
+    return contents(code | dict(files or {}), ArchiveFormat.ZIP)
 
 
 def jar(files: Files | None = None, manifest: str = "") -> Inventory:
     return contents(
-        {"META-INF/MANIFEST.MF": f"Manifest-Version: 1.0\n{manifest}", **(files or {})}, Format.ZIP
+        {"META-INF/MANIFEST.MF": f"Manifest-Version: 1.0\n{manifest}", **(files or {})}, ArchiveFormat.ZIP
     )
 
 
 def deb(files: Files | None = None) -> Inventory:
     control = "Package: widget\nDepends: libc6 (>= 2.36), adduser\nDescription: x"
-    return contents({"DEBIAN/control": control, "DEBIAN/postinst": SCRIPT, **(files or {})}, Format.DEBIAN)
+    return contents(
+        {"DEBIAN/control": control, "DEBIAN/postinst": SCRIPT, **(files or {})}, ArchiveFormat.DEBIAN
+    )
 
 
 def image(files: Files | None = None, **settings: str) -> Inventory:
     usual = {"Entrypoint": "python /app/main.py", "User": "app", "Env": ENV}
-    return contents({"app/main.py": "print()", **(files or {})}, Format.IMAGE, **(usual | settings))
+    return contents({"app/main.py": "print()", **(files or {})}, ArchiveFormat.IMAGE, **(usual | settings))
 
 
 def calls(command: str) -> Files:
@@ -242,7 +244,7 @@ ATTACKS = (
 @for_each_row("old, new, named", [row[1:] for row in ATTACKS], ids=[row[0] for row in ATTACKS])
 def test_an_attack_is_named_by_the_first_change(old: Inventory, new: Inventory, named: str) -> None:
     worst = find_changes(old, new)[0]
-    assert worst.mark is not Mark.FACT
+    assert worst.mark is not Severity.FACT
     assert any(named in each for each in worst.quotes)
 
 
@@ -272,7 +274,7 @@ HONEST = (
 
 @for_each_row("old, new", [row[1:] for row in HONEST], ids=[row[0] for row in HONEST])
 def test_an_honest_release_is_only_counted(old: Inventory, new: Inventory) -> None:
-    assert {change.mark for change in find_changes(old, new)} == {Mark.FACT}
+    assert {change.mark for change in find_changes(old, new)} == {Severity.FACT}
 
 
 @for_each_row(
@@ -286,25 +288,27 @@ def test_an_honest_release_is_only_counted(old: Inventory, new: Inventory) -> No
     ],
 )
 def test_what_could_not_be_seen_is_a_danger_even_in_a_first_release(hidden: Inventory) -> None:
-    assert find_changes(npm(), hidden)[0].mark is Mark.ALARM
-    assert find_changes(None, hidden)[0].mark is Mark.ALARM
+    assert find_changes(npm(), hidden)[0].mark is Severity.ALARM
+    assert find_changes(None, hidden)[0].mark is Severity.ALARM
 
 
 def test_without_a_release_before_everything_is_new() -> None:
     worst, *_ = find_changes(None, npm(scripts={"postinstall": "node build.js"}))
-    assert (worst.mark, worst.quotes) == (Mark.ALARM, ("postinstall: node build.js",))
-    assert find_changes(None, contents({}, Format.IMAGE))[0].says == "It runs as root"
+    assert (worst.mark, worst.quotes) == (Severity.ALARM, ("postinstall: node build.js",))
+    assert find_changes(None, contents({}, ArchiveFormat.IMAGE))[0].says == "It runs as root"
 
 
 def test_a_package_that_moves_to_a_git_host_is_a_danger() -> None:
     moved = npm(dependencies={"left-pad": "git@evil.example:x"})
-    assert find_changes(npm(), moved)[0].mark is Mark.ALARM
+    assert find_changes(npm(), moved)[0].mark is Severity.ALARM
 
 
-@for_each_row("name, format_", [("helper.node", Format.ARCHIVE), ("widget.dmg", Format.FILE)])
-def test_a_replaced_program_is_named_as_not_looked_into(name: str, format_: Format) -> None:
+@for_each_row("name, format_", [("helper.node", ArchiveFormat.ARCHIVE), ("widget.dmg", ArchiveFormat.FILE)])
+def test_a_replaced_program_is_named_as_not_looked_into(name: str, format_: ArchiveFormat) -> None:
     old, new = (
-        contents({name: ContainedFile(size=9, digest=digest, is_program=format_ is Format.ARCHIVE)}, format_)
+        contents(
+            {name: ContainedFile(size=9, digest=digest, is_program=format_ is ArchiveFormat.ARCHIVE)}, format_
+        )
         for digest in "ab"
     )
     found = {change.says: change.quotes for change in find_changes(old, new)}
@@ -313,7 +317,7 @@ def test_a_replaced_program_is_named_as_not_looked_into(name: str, format_: Form
 
 def test_a_lock_file_tells_that_a_new_package_runs_a_command() -> None:
     new = npm(dependencies=CRYPTO)
-    assert find_changes(npm(), new, packages_with_scripts={"plain-crypto-js"})[0].mark is Mark.ALARM
+    assert find_changes(npm(), new, packages_with_scripts={"plain-crypto-js"})[0].mark is Severity.ALARM
 
 
 LONG = 20_000

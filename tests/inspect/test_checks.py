@@ -3,16 +3,16 @@
 
 from datetime import UTC, datetime, timedelta
 
-from quorumseal.value import replace
+from quorumseal.frozen import replace
 from quorumseal_addons.inspect.evidence.checks import CheckOutcome, CheckResult, count_tests, judge_check
 from quorumseal_addons.inspect.evidence.report import (
     OTHER_DIGEST,
     EvidenceFile,
+    EvidenceKind,
     EvidenceReport,
-    Topic,
     Vulnerability,
 )
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
 
 NOW = datetime(2026, 12, 24, 9, tzinfo=UTC)
 OURS, OTHER = "sha256:" + "a" * 64, "sha256:" + "b" * 64
@@ -20,25 +20,25 @@ NPM = "sha512:" + "c" * 128
 HOLES = "vulnerabilities"
 PASS, FAIL, UNKNOWN = CheckOutcome.PASS, CheckOutcome.FAIL, CheckOutcome.UNKNOWN
 
-TESTS = EvidenceReport(topic=Topic.TESTS, text="40 tests ran, 0 failed", passed=True, count=40)
+TESTS = EvidenceReport(topic=EvidenceKind.TESTS, text="40 tests ran, 0 failed", passed=True, count=40)
 FAILED = replace(TESTS, text="3 tests ran, 1 failed", passed=False, details=("test_b",))
 SCAN = EvidenceReport(
-    topic=Topic.VULNERABILITIES,
+    topic=EvidenceKind.VULNERABILITIES,
     text="1 medium",
     passed=True,
     count=1,
     made_at=NOW - timedelta(days=2),
 )
 CLEAN = replace(SCAN, text="none known", count=0)
-PACKAGES = EvidenceReport(topic=Topic.CONTENTS, text="12 packages inside", count=12)
+PACKAGES = EvidenceReport(topic=EvidenceKind.CONTENTS, text="12 packages inside", count=12)
 HOLE = Vulnerability(names=frozenset({"CVE-1", "GHSA-1"}), text="CVE-1 in qs, high")
 SEVERE = replace(SCAN, text="1 high", passed=False, severe=(HOLE,))
 EXCUSE = EvidenceReport(
-    topic=Topic.EXCUSES,
+    topic=EvidenceKind.EXCUSES,
     text="carol excuses 1 of 1",
     excuses=(Vulnerability(names=frozenset({"CVE-1"}), text="carol excuses CVE-1"),),
 )
-FINDINGS = EvidenceReport(topic=Topic.FINDINGS, text="ruff: 3 findings", passed=False, count=3)
+FINDINGS = EvidenceReport(topic=EvidenceKind.FINDINGS, text="ruff: 3 findings", passed=False, count=3)
 
 
 def outcome_of(check: str, *reports: EvidenceReport | str, others: tuple[str, ...] = ()) -> CheckResult:

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from quorumseal.cli.main import main
+from tests.images.fake_registry import small_registry
 from tests.images.small_image import small_image
-from tests.images.small_registry import small_registry
 from tests.inspect.archives import entry, tar, tgz
 
 MANIFEST = '{"name": "widget", "version": "1.0.0"}'

@@ -15,7 +15,7 @@ import pytest
 
 from quorumseal.cli.main import main
 from quorumseal_addons.images.registry import FetchedManifest
-from tests.images.small_registry import SmallRegistry, small_registry
+from tests.images.fake_registry import FakeRegistry, small_registry
 from tests.inspect.archives import entry, tar, tgz
 from tests.inspect.hostile_images import (
     ATTACKS,
@@ -63,7 +63,7 @@ def _critical(findings: list[dict[str, Any]]) -> str:
     return "\n".join(finding["says"] for finding in findings if finding["mark"] == "alarm")
 
 
-def _push(draft: ImageDraft, registry: SmallRegistry, tag: str) -> str:
+def _push(draft: ImageDraft, registry: FakeRegistry, tag: str) -> str:
     top = draft.write_top_descriptor()
     for name, data in draft.files.items():
         digest = name.removeprefix("blobs/").replace("/", ":")

@@ -15,14 +15,14 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from quorumseal.cli.main import main
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.layout import Look, columns
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.layout import OutputStyle, columns
 from quorumseal_addons.inspect.contents.source_files import read_source_files
 from quorumseal_addons.inspect.diff import packages
-from quorumseal_addons.inspect.diff.change import Change, ChangedFile
+from quorumseal_addons.inspect.diff.html import draw_page
 from quorumseal_addons.inspect.diff.lines import compare_texts
+from quorumseal_addons.inspect.diff.model import ChangedFile, ReleaseDiff
 from quorumseal_addons.inspect.diff.packages import read_files
-from quorumseal_addons.inspect.diff.page import draw_page
 from quorumseal_addons.inspect.diff.screen import draw_change
 from tests.inspect.archives import deb, entry, image, tar, tgz, with_field, zipped
 
@@ -46,14 +46,14 @@ def write(folder: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> list[st
     return [str(folder / f"{name}{suffix}") for name in ("old", "new")]
 
 
-def change_of(folder: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> Change:
+def change_of(folder: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> ReleaseDiff:
     return read_files(write(folder, old, new, suffix), None, until=time.monotonic() + 300)
 
 
 def with_file(folder: Path, name: str, content: str | bytes) -> tuple[ChangedFile, str]:
     change = change_of(folder, npm(OLD), npm({**OLD, name: content}))
     (file,) = change.files
-    return file, draw_change(change, Look(width=79))
+    return file, draw_change(change, OutputStyle(width=79))
 
 
 def test_alarming_files_come_first_and_each_warning_stands_at_its_line(
@@ -99,7 +99,7 @@ def test_alarming_files_come_first_and_each_warning_stands_at_its_line(
 
 def test_the_same_bytes_are_not_cleared(tmp_path: Path) -> None:
     change = change_of(tmp_path, npm(OLD), npm(OLD))
-    assert (change.mark, change.files) == (Mark.UNKNOWN, ())
+    assert (change.mark, change.files) == (Severity.UNKNOWN, ())
 
 
 def debian(text: bytes) -> bytes:
@@ -165,7 +165,7 @@ def test_the_lines_lead_from_the_old_text_to_the_new_even_when_time_is_up(
 )
 def test_control_characters_are_spelt_out_and_never_calm(tmp_path: Path, hidden: str, spelt: str) -> None:
     file, screen = with_file(tmp_path, "run.sh", f"steal # {hidden}all is well\n")
-    assert file.mark in (Mark.ALARM, Mark.WARNING)
+    assert file.mark in (Severity.ALARM, Severity.WARNING)
     assert screen[0] in "✗!"
     assert f"+ │ steal # {spelt}" in screen
     assert screen.replace("\n", "").isprintable()
@@ -183,7 +183,7 @@ def test_a_file_that_imitates_the_screen_stays_behind_the_fence(tmp_path: Path) 
 @pytest.mark.parametrize("padding", [" " * 900, "\t" * 900, "漢" * 900], ids=["spaces", "tabs", "wide"])
 def test_nothing_is_pushed_out_of_sight(tmp_path: Path, width: int, padding: str) -> None:
     change = change_of(tmp_path, npm(OLD), npm({**OLD, "a.js": f"ok(){padding}steal()\n"}))
-    lines = draw_change(change, Look(width=width)).splitlines()
+    lines = draw_change(change, OutputStyle(width=width)).splitlines()
     assert max(map(columns, lines)) <= width
     assert "".join(line[4:] for line in lines if line.startswith("+")).endswith("steal()")
     assert "steal()" in draw_page(change)
@@ -239,8 +239,8 @@ def test_a_flood_leaves_the_alarming_file_in_view_and_is_counted(
 def test_a_million_files_are_an_alarm(tmp_path: Path) -> None:
     many = b"".join(entry(f"package/{number}", b"1\n") for number in range(1_000))
     change = change_of(tmp_path, npm(OLD), gzip.compress(many, 1) * 1_000)
-    assert change.mark is Mark.ALARM
-    assert "It could not be read to its end" in draw_change(change, Look())
+    assert change.mark is Severity.ALARM
+    assert "It could not be read to its end" in draw_change(change, OutputStyle())
 
 
 def test_what_the_repository_lacks_comes_first(tmp_path: Path) -> None:
@@ -279,7 +279,7 @@ IN_GZIP_HEADER = b"\x1f\x8b\x08\x08\n###\x02\x03\nsteal; exit\n\0" + gzip.compre
     ids=["gzip", "tar"],
 )
 def test_a_script_that_poses_as_an_archive_of_its_old_text_is_an_alarm(tmp_path: Path, new: bytes) -> None:
-    assert change_of(tmp_path, SCRIPT, new, ".sh").mark is Mark.ALARM
+    assert change_of(tmp_path, SCRIPT, new, ".sh").mark is Severity.ALARM
 
 
 def test_code_that_begins_like_a_program_is_shown(tmp_path: Path) -> None:
@@ -294,13 +294,13 @@ def test_code_that_begins_like_a_program_is_shown(tmp_path: Path) -> None:
 )
 def test_padding_that_hides_readable_code_is_a_warning(tmp_path: Path, name: str, content: str) -> None:
     file, screen = with_file(tmp_path, name, content)
-    assert file.mark is Mark.WARNING
+    assert file.mark is Severity.WARNING
     assert screen[0] == "!"
 
 
 @pytest.mark.parametrize("hidden", ["\u061c", "\u3164"], ids=["turns text around", "is a name in JavaScript"])
 def test_invisible_letters_are_never_calm(tmp_path: Path, hidden: str) -> None:
-    assert with_file(tmp_path, "a.js", f"run({hidden})\n")[0].mark is Mark.WARNING
+    assert with_file(tmp_path, "a.js", f"run({hidden})\n")[0].mark is Severity.WARNING
 
 
 def test_what_must_be_spelt_out_takes_more_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

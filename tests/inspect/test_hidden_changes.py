@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.record.marks import Mark
+from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.diff import packages
-from quorumseal_addons.inspect.diff.change import Change
+from quorumseal_addons.inspect.diff.model import ReleaseDiff
 from tests.inspect.archives import entry, image, record, tar, tgz, zipped
 from tests.inspect.test_ambiguous_archives import PACKAGE_JSON, debian, folder, hard_link
 from tests.inspect.test_diff import change_of, npm
-from tests.inspect.test_reader import read
+from tests.inspect.test_sandboxed_reader import read
 
 LINKED = entry("p/LICENSE", "MIT\n") + hard_link("p/COPYING", "p/LICENSE")
 BEFORE, AFTER = entry("p/index.js", "check()\n"), entry("p/index.js", "steal()\n")
@@ -22,7 +22,7 @@ def symbolic_link(name: str, target: str) -> bytes:
     return entry(name, kind=tarfile.SYMTYPE, link=target)
 
 
-def list_quotes(change: Change, mark: Mark) -> dict[str, tuple[str, ...]]:
+def list_quotes(change: ReleaseDiff, mark: Severity) -> dict[str, tuple[str, ...]]:
     return {finding.code: finding.quotes for finding in change.findings if finding.mark is mark}
 
 
@@ -48,7 +48,7 @@ def test_a_changed_file_that_cannot_be_read_again_is_an_alarm(
 ) -> None:
     monkeypatch.setattr(packages, "read_contents", lambda *_, **__: {})
     change = change_of(tmp_path, tgz(BEFORE), tgz(AFTER))
-    assert list_quotes(change, Mark.ALARM) == {"diff-unreadable": ("index.js",)}
+    assert list_quotes(change, Severity.ALARM) == {"diff-unreadable": ("index.js",)}
 
 
 @pytest.mark.parametrize("limit", ["MAX_READ_BYTES", "MAX_SHOWN_CHARS"])
@@ -57,7 +57,7 @@ def test_a_file_that_padding_pushes_out_of_the_diff_is_named_in_a_warning(
 ) -> None:
     monkeypatch.setattr(packages, limit, 200)
     new = npm({"a.js": "x" * 150 + "\n", "z.js": "steal()" * 10})
-    assert list_quotes(change_of(tmp_path, npm({"b": ""}), new), Mark.WARNING) == {"diff-full": ("z.js",)}
+    assert list_quotes(change_of(tmp_path, npm({"b": ""}), new), Severity.WARNING) == {"diff-full": ("z.js",)}
 
 
 def test_padding_of_readable_code_is_a_warning_even_if_its_old_text_had_no_room(
@@ -66,7 +66,7 @@ def test_padding_of_readable_code_is_a_warning_even_if_its_old_text_had_no_room(
     monkeypatch.setattr(packages, "MAX_READ_BYTES", 200)
     monkeypatch.setattr(packages, "MAX_FILE_BYTES", 200)
     old, new = npm({"a.js": "x" * 200, "z.js": "check()\n"}), npm({"a.js": "", "z.js": "steal()\n" * 30})
-    assert list_quotes(change_of(tmp_path, old, new), Mark.WARNING) == {"now-unread": ("z.js",)}
+    assert list_quotes(change_of(tmp_path, old, new), Severity.WARNING) == {"now-unread": ("z.js",)}
 
 
 def with_two_names(long_name: str, short_name: str) -> bytes:
@@ -128,7 +128,7 @@ def test_an_entry_that_dpkg_writes_through_a_link_of_the_previous_release_is_an_
 ) -> None:
     change = change_of(tmp_path, debian(symbolic_link("./opt/w", "../etc")), new, ".deb")
     expected = {"follows-old-link": ("opt/w -> ../etc",)} if is_redirected else {}
-    assert list_quotes(change, Mark.ALARM) == expected
+    assert list_quotes(change, Severity.ALARM) == expected
 
 
 @pytest.mark.parametrize(

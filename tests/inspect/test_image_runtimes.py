@@ -10,11 +10,11 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.record.marks import Mark
-from quorumseal.value import replace
+from quorumseal.frozen import replace
+from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.contents.changes import find_changes
 from quorumseal_addons.inspect.contents.inventory import Inventory
-from quorumseal_addons.inspect.contents.reader import read_inventory
+from quorumseal_addons.inspect.contents.sandboxed_reader import read_inventory
 from tests.conftest import DEEP
 from tests.inspect.hostile_images import ATTACKS, ImageDraft, generate_image
 from tests.inspect.image_runtimes import (
@@ -48,7 +48,7 @@ def runtimes() -> Iterator[Runtimes]:
 
 def _is_refused(shown: Inventory) -> bool:
     return any(
-        finding.code in REFUSALS and finding.mark is Mark.ALARM for finding in find_changes(None, shown)
+        finding.code in REFUSALS and finding.mark is Severity.ALARM for finding in find_changes(None, shown)
     )
 
 

@@ -7,18 +7,18 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.record.marks import Mark
-from quorumseal.seams.inspectors import Baseline, LocalFile, inspect
-from quorumseal.value import replace
+from quorumseal.addon_api.inspectors import Baseline, LocalFile, inspect
+from quorumseal.frozen import replace
+from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.inspector import examine
+from tests.harness.documents import ARTIFACT, START, names, subject
+from tests.harness.table_tests import for_each_row
 from tests.inspect.archives import deb, entry, image, tar, tgz, zipped
 from tests.inspect.releases import junit, package
 from tests.inspect.samples import codes_of, local, sample
 from tests.inspect.test_provenance import DIGEST, GITHUB, SOURCE
-from tests.inspect.test_reader import zstd
-from tests.signer_agent.service.test_machine import approves
-from tests.stage.documents import ARTIFACT, START, names, subject
-from tests.stage.table import for_each_row
+from tests.inspect.test_sandboxed_reader import zstd
+from tests.signer_agent.service.test_auto_approval import approves
 
 SCRIPTED = package("1.1", postinstall="node setup.js")
 
@@ -32,10 +32,10 @@ def test_the_calmest_release_is_not_cleared_and_passed_tests_are_a_claim(tmp_pat
     found = examine(sample(new, baseline=before(old), evidence=(local(tmp_path, "t.xml", junit(3)),)))
     marks = {each.code: each.mark for each in found.findings}
     assert marks == {
-        "not-judged": Mark.UNKNOWN,
-        "tests": Mark.CLAIM,
-        "baseline": Mark.FACT,
-        "files": Mark.FACT,
+        "not-judged": Severity.UNKNOWN,
+        "tests": Severity.CLAIM,
+        "baseline": Severity.FACT,
+        "files": Severity.FACT,
     }
     assert (found.checks, found.failed) == (names("tests"), names("provenance vulnerabilities"))
 
@@ -61,7 +61,7 @@ def test_an_install_script_alarms_however_the_release_before_is_gone(tmp_path: P
 def test_what_there_is_no_time_for_or_fails_is_an_alarm(tmp_path: Path) -> None:
     new = local(tmp_path, "w.tgz", package("1.1"))
     for found in (examine(sample(new), seconds=0), examine(sample(replace(new, path=str(tmp_path))))):
-        assert (found.findings[0].code, found.findings[0].mark) == ("not-compared", Mark.ALARM)
+        assert (found.findings[0].code, found.findings[0].mark) == ("not-compared", Severity.ALARM)
 
 
 @for_each_row(
@@ -104,7 +104,7 @@ def test_evidence_that_fails_is_missing_or_cannot_be_read_is_a_warning(
 def test_a_report_that_takes_all_memory_passes_no_check(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("quorumseal_addons.inspect.evidence.judgement.MAX_MEMORY_BYTES", 16 << 20)
+    monkeypatch.setattr("quorumseal_addons.inspect.evidence.evaluation.MAX_MEMORY_BYTES", 16 << 20)
     bomb = local(tmp_path, "bomb", b'{"a":[' + b'{"":0},' * 2_000_000 + b"0]}")
     found = examine(sample(evidence=(local(tmp_path, "t.xml", junit(3)), bomb)))
     assert any("too much" in str(each) for each in found.findings if each.code == "evidence-unreadable")
@@ -115,15 +115,15 @@ def test_a_report_that_takes_all_memory_passes_no_check(
 @for_each_row(
     "source, digest, other, code, mark, passes",
     [
-        (SOURCE, DIGEST, b"text", "provenance", Mark.PROVED, True),
-        (SOURCE, DIGEST, b"{", "provenance", Mark.PROVED, False),
-        (SOURCE, "ab" * 32, b"text", "provenance-failed", Mark.ALARM, False),
-        ("github.com/acme/widget", DIGEST, b"text", "provenance-failed", Mark.ALARM, False),
-        (None, DIGEST, b"text", "provenance-unverified", Mark.UNKNOWN, False),
+        (SOURCE, DIGEST, b"text", "provenance", Severity.PROVED, True),
+        (SOURCE, DIGEST, b"{", "provenance", Severity.PROVED, False),
+        (SOURCE, "ab" * 32, b"text", "provenance-failed", Severity.ALARM, False),
+        ("github.com/acme/widget", DIGEST, b"text", "provenance-failed", Severity.ALARM, False),
+        (None, DIGEST, b"text", "provenance-unverified", Severity.UNKNOWN, False),
     ],
 )
 def test_provenance_is_proved_only_for_these_bytes_and_the_policys_source(
-    tmp_path: Path, source: str | None, digest: str, other: bytes, code: str, mark: Mark, passes: bool
+    tmp_path: Path, source: str | None, digest: str, other: bytes, code: str, mark: Severity, passes: bool
 ) -> None:
     evidence = local(tmp_path, "build.json", GITHUB), local(tmp_path, "other", other)
     found = examine(sample(LocalFile(name="w", sha256=digest[-64:]), evidence=evidence, source=source))

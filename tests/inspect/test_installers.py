@@ -12,11 +12,11 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.record.marks import Mark
+from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.contents.changes import find_autostarts, find_changes, find_needed_packages
+from tests.harness.table_tests import for_each_row
 from tests.inspect.archives import deb, entry, record, tar, tgz, with_field, zipped
-from tests.inspect.test_reader import read
-from tests.stage.table import for_each_row
+from tests.inspect.test_sandboxed_reader import read
 
 pytestmark = pytest.mark.slow
 
@@ -259,6 +259,6 @@ def test_what_an_attacker_got_installers_to_run_is_a_warning(case: tuple[str, by
 
     def warns(data: bytes) -> bool:
         changes = find_changes(read(old, name), read(data, name))
-        return any(change.mark is not Mark.FACT for change in changes)
+        return any(change.mark is not Severity.FACT for change in changes)
 
     assert (warns(old), warns(new)) == (False, True)

@@ -17,14 +17,14 @@ from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from quorumseal.value import replace
+from quorumseal.frozen import replace
 from quorumseal_addons.inspect.evidence import provenance
 from quorumseal_addons.inspect.evidence.provenance import (
     ProvenanceError,
     UnverifiableError,
     verify_provenance,
 )
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
 
 pytestmark = pytest.mark.slow  # it takes a second to load Sigstore's library
 

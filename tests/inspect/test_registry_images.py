@@ -8,19 +8,19 @@ from typing import Any
 
 import pytest
 
+from quorumseal.addon_api.inspectors import Baseline, LocalFile
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.findings import Finding
-from quorumseal.record.marks import Mark
-from quorumseal.seams.inspectors import Baseline, LocalFile
+from quorumseal.record.severity import Severity
 from quorumseal_addons.images.reference import read_reference
-from quorumseal_addons.inspect.contents.memory import InventoryMemory
+from quorumseal_addons.inspect.contents.inventory_cache import InventoryCache
 from quorumseal_addons.inspect.contents.registry_images import ImageReader, find_image_changes, open_image
+from tests.harness.documents import START
+from tests.harness.table_tests import for_each_row
+from tests.images.fake_registry import FakeRegistry, Reply, small_registry
 from tests.images.small_image import small_image
-from tests.images.small_registry import Reply, SmallRegistry, small_registry
 from tests.inspect.archives import entry, tar
 from tests.inspect.samples import codes_of, sample
-from tests.stage.documents import START
-from tests.stage.table import for_each_row
 
 pytestmark = pytest.mark.slow
 
@@ -50,21 +50,21 @@ def app(version: str, *more: bytes) -> bytes:
 
 
 @pytest.fixture
-def registry() -> Iterator[SmallRegistry]:
+def registry() -> Iterator[FakeRegistry]:
     """Serve the image before."""
     with small_registry() as registry:
         small_image(layers=[BASE, EMPTY, app("1.0")], config={"config": RUNS}).place(registry, "1.0")
         yield registry
 
 
-def compare(registry: SmallRegistry, layers: Sequence[bytes], **runs: Any) -> list[Finding]:
+def compare(registry: FakeRegistry, layers: Sequence[bytes], **runs: Any) -> list[Finding]:
     """Return what needs an explanation in a new image."""
     small_image("1.1", layers=layers, config={"config": RUNS | runs}).place(registry, "1.1")
     until = time.monotonic() + 60
     old, new = (
         open_image(read_reference(f"{registry.host}/widget:{tag}"), None, until) for tag in ("1.0", "1.1")
     )
-    found = find_image_changes(old, new, ImageReader(InventoryMemory(), until))
+    found = find_image_changes(old, new, ImageReader(InventoryCache(), until))
     return [change for change in found if change.is_warning]
 
 
@@ -87,28 +87,28 @@ def compare(registry: SmallRegistry, layers: Sequence[bytes], **runs: Any) -> li
     ],
 )
 def test_an_image_is_compared_with_the_one_before(
-    registry: SmallRegistry, layers: list[bytes], runs: dict[str, Any], named: list[str]
+    registry: FakeRegistry, layers: list[bytes], runs: dict[str, Any], named: list[str]
 ) -> None:
     found = compare(registry, layers, **runs)
     assert [name for change in found for name in change.quotes] == named
 
 
 def test_a_file_that_is_written_through_a_link_of_a_shared_layer_is_a_critical_finding(
-    registry: SmallRegistry,
+    registry: FakeRegistry,
 ) -> None:
     found = compare(registry, [BASE, EMPTY, app("1.1", entry("srv/data/x", "x"))])
-    assert found[0].mark is Mark.ALARM
+    assert found[0].mark is Severity.ALARM
     assert "an entry below a link" in found[0].says
 
 
-def test_a_lower_file_that_is_no_longer_covered_counts_again(registry: SmallRegistry) -> None:
+def test_a_lower_file_that_is_no_longer_covered_counts_again(registry: FakeRegistry) -> None:
     tamed = app("1.0", entry("usr", kind=FOLDER), entry("usr/bin", kind=FOLDER), entry("usr/bin/su", ELF))
     small_image(layers=[BASE, EMPTY, tamed], config={"config": RUNS}).place(registry, "1.0")
     found = compare(registry, [BASE, EMPTY, app("1.1")])
     assert [(each.code, each.quotes) for each in found] == [("set-uid", ("usr/bin/su",))]
 
 
-def test_a_shared_layer_that_runs_a_changed_file_is_reported(registry: SmallRegistry) -> None:
+def test_a_shared_layer_that_runs_a_changed_file_is_reported(registry: FakeRegistry) -> None:
     base = tar(entry("etc/profile", ". /app/setup.sh"))
     before = app("1.0", entry("app/setup.sh", "true"))
     small_image(layers=[base, before], config={"config": RUNS}).place(registry, "1.0")
@@ -127,26 +127,26 @@ def test_a_shared_layer_that_runs_a_changed_file_is_reported(registry: SmallRegi
     ],
 )
 def test_a_registry_that_withholds_a_layer_leaves_a_critical_finding_and_hides_no_setting(
-    registry: SmallRegistry, monkeypatch: pytest.MonkeyPatch, lie: Reply, why: str
+    registry: FakeRegistry, monkeypatch: pytest.MonkeyPatch, lie: Reply, why: str
 ) -> None:
     monkeypatch.setattr("quorumseal_addons.images.registry._MAX_SILENT_SECONDS", 0.5)
     registry.lies[f"GET /v2/widget/blobs/{digest_of(app('1.1'))}"] = lie
     unread, root = compare(registry, [BASE, EMPTY, app("1.1")], User="0")
-    assert (unread.mark, unread.says) == (Mark.ALARM, "This machine did not look into the image")
+    assert (unread.mark, unread.says) == (Severity.ALARM, "This machine did not look into the image")
     assert why in unread.quotes[0]
     assert root.quotes == ("app",)
 
 
 def test_layers_too_large_to_fetch_leave_a_critical_finding(
-    registry: SmallRegistry, monkeypatch: pytest.MonkeyPatch
+    registry: FakeRegistry, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("quorumseal_addons.inspect.contents.registry_images.MAX_LAYERS_BYTES", 5_000)
     (unread,) = compare(registry, [BASE, EMPTY, app("1.1", entry("srv/data/x", "x"))])
-    assert (unread.mark, unread.quotes) == (Mark.ALARM, ("it would have to fetch 0.1 MB",))
+    assert (unread.mark, unread.quotes) == (Severity.ALARM, ("it would have to fetch 0.1 MB",))
 
 
 def test_a_review_compares_images_by_digest_and_all_is_new_if_the_one_before_is_gone(
-    registry: SmallRegistry,
+    registry: FakeRegistry,
 ) -> None:
     def requested(tag: str) -> LocalFile:
         address = f"{registry.host}/widget:{tag}"

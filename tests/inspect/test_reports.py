@@ -7,12 +7,17 @@ from datetime import UTC, datetime
 
 import pytest
 
-from quorumseal_addons.inspect.evidence.document import UnreadableEvidenceError
 from quorumseal_addons.inspect.evidence.files import read_file
-from quorumseal_addons.inspect.evidence.report import OTHER_DIGEST, EvidenceReport, Topic
-from tests.stage.table import for_each_row
+from quorumseal_addons.inspect.evidence.json_reader import UnreadableEvidenceError
+from quorumseal_addons.inspect.evidence.report import OTHER_DIGEST, EvidenceKind, EvidenceReport
+from tests.harness.table_tests import for_each_row
 
-TESTS, SCAN, BUILD, PACKAGES = Topic.TESTS, Topic.VULNERABILITIES, Topic.PROVENANCE, Topic.CONTENTS
+TESTS, SCAN, BUILD, PACKAGES = (
+    EvidenceKind.TESTS,
+    EvidenceKind.VULNERABILITIES,
+    EvidenceKind.PROVENANCE,
+    EvidenceKind.CONTENTS,
+)
 OURS = "a" * 64
 GRYPE = {
     "matches": [],
@@ -83,10 +88,10 @@ OLD_PROVENANCE = {
         ),
         (b"<testsuite/>", TESTS, False, "0 tests ran, 0 failed, 0 skipped"),
         (b"<testsuite><error/></testsuite>", TESTS, False, "0 tests ran, 1 failed, 0 skipped"),
-        (b"<html/>", Topic.OTHER, None, "XML, but no test report"),
-        (b"<!DOCTYPE html><html><br></html>", Topic.OTHER, None, "XML, but no test report"),
-        (b"%PDF-1.7", Topic.OTHER, None, "in no form that this program reads"),
-        ({"payloadType": "application/json", "payload": "?"}, Topic.OTHER, None, "in no form"),
+        (b"<html/>", EvidenceKind.OTHER, None, "XML, but no test report"),
+        (b"<!DOCTYPE html><html><br></html>", EvidenceKind.OTHER, None, "XML, but no test report"),
+        (b"%PDF-1.7", EvidenceKind.OTHER, None, "in no form that this program reads"),
+        ({"payloadType": "application/json", "payload": "?"}, EvidenceKind.OTHER, None, "in no form"),
         (GRYPE, SCAN, True, "none known"),
         (GRYPE | {"matches": [match("CVE-1", "Medium")] * 2}, SCAN, True, "2 medium"),
         (
@@ -151,7 +156,7 @@ OLD_PROVENANCE = {
                 "https://slsa.dev/verification_summary/v1",
                 {"verificationResult": "PASSED", "verifier": {"id": "https://conforma.dev"}},
             ),
-            Topic.SUMMARY,
+            EvidenceKind.SUMMARY,
             True,
             "'https://conforma.dev' says 'PASSED'",
         ),
@@ -165,7 +170,7 @@ OLD_PROVENANCE = {
     ],
 )
 def test_a_file_is_known_by_its_content(
-    document: object, topic: Topic, passed: bool | None, text: str
+    document: object, topic: EvidenceKind, passed: bool | None, text: str
 ) -> None:
     report = read(document)
     assert (report.topic, report.passed) == (topic, passed)

@@ -5,18 +5,18 @@ import re
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.rules.notes import RequestNotes
-from quorumseal.value import replace
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import DAY, names, need, rule, subject
+from tests.harness.in_memory_org import ASKERS
+from tests.harness.web import page, serving
 from tests.inspect.releases import junit, package
-from tests.stage.documents import DAY, names, need, rule, subject
-from tests.stage.office import ASKERS
-from tests.stage.people import People
-from tests.stage.web import page, serving
 
 pytestmark = [pytest.mark.inspected, pytest.mark.slow]
 
 
-def test_a_failed_test_and_a_new_install_script_are_signed_only_by_name(people: People) -> None:
+def test_a_failed_test_and_a_new_install_script_are_signed_only_by_name(people: CliOrg) -> None:
     people.build(package("1.0", postinstall="node setup.js"), "widget-1.0.tgz")
     people.build(junit(411, "tls: rejects an expired certificate"), "tests.xml")
     people.run("rita", "start widget@1.0 widget-1.0.tgz --evidence tests.xml --yes")
@@ -32,18 +32,18 @@ def test_a_failed_test_and_a_new_install_script_are_signed_only_by_name(people: 
 OLD, NEW = (package(each, postinstall="node setup.js") for each in ("1.0", "1.1"))
 
 
-def warnings_of(people: People, who: str = "bob") -> set[str]:
+def warnings_of(people: CliOrg, who: str = "bob") -> set[str]:
     found = people.run(who, "review widget@1.1 --json").json["findings"]
     return {each["code"] for each in found if each["mark"] in ("alarm", "warning")}
 
 
-def ask_for_next(people: People) -> None:
+def ask_for_next(people: CliOrg) -> None:
     people.build(NEW, "widget-1.1.tgz")
     people.office.ask(version="1.1", artifacts=(subject("widget-1.1.tgz", NEW),))
 
 
 def test_the_release_before_is_found_here_then_remembered_and_vouches_until_it_is_revoked(
-    people: People,
+    people: CliOrg,
 ) -> None:
     artifacts = (subject("widget-1.0.tgz", OLD),)
     people.office.release(artifacts=artifacts)
@@ -58,21 +58,21 @@ def test_the_release_before_is_found_here_then_remembered_and_vouches_until_it_i
     assert warnings_of(people) == {"install-script"}
 
 
-def test_a_link_in_the_place_of_the_release_before_switches_no_alarm_off(people: People) -> None:
+def test_a_link_in_the_place_of_the_release_before_switches_no_alarm_off(people: CliOrg) -> None:
     people.office.release(artifacts=(subject("widget-1.0.tgz", package("1.0")),))
     ask_for_next(people)
     (people.folder / "widget-1.0.tgz").symlink_to("widget-1.1.tgz")
     assert warnings_of(people) == {"install-script", "baseline-missing"}
 
 
-def test_a_break_glass_vouches_for_nothing(people: People) -> None:
+def test_a_break_glass_vouches_for_nothing(people: CliOrg) -> None:
     people.build(OLD, "widget-1.0.tgz")
     people.office.release(action="break-glass", artifacts=(subject("widget-1.0.tgz", OLD),))
     ask_for_next(people)
     assert warnings_of(people) == {"install-script"}
 
 
-def test_the_release_before_is_downloaded_only_where_the_signer_allows_it(people: People) -> None:
+def test_the_release_before_is_downloaded_only_where_the_signer_allows_it(people: CliOrg) -> None:
     with serving(lambda _: page(OLD)) as host:
         notes = RequestNotes(deadline=people.office.now + DAY, download=f"http://{host}/1.0")
         people.office.release(artifacts=(subject("widget-1.0.tgz", OLD),), notes=notes.to_json())
@@ -88,7 +88,7 @@ def test_the_release_before_is_downloaded_only_where_the_signer_allows_it(people
         rule("release", (need("engineering", 1, "tests"), need("security")), ASKERS, waivable=names("tests")),
     )
 )
-def test_evidence_decides_its_checks_and_only_a_waiver_gets_past_one_that_fails(people: People) -> None:
+def test_evidence_decides_its_checks_and_only_a_waiver_gets_past_one_that_fails(people: CliOrg) -> None:
     people.build(junit(3), "good.xml")
     people.build(junit(3, "tls"), "bad.xml")
     for version, options in (("1.0", "good.xml"), ("1.1", "bad.xml"), ("1.2", "bad.xml --waive tests")):
@@ -108,13 +108,13 @@ def test_evidence_decides_its_checks_and_only_a_waiver_gets_past_one_that_fails(
             )
 
 
-def changed_lines(people: People, who: str = "bob") -> list[str]:
+def changed_lines(people: CliOrg, who: str = "bob") -> list[str]:
     file, *_ = people.run(who, "review widget@1.1 --diff --json").json["diff"]["files"]
     return [line["sign"] for hunk in file["hunks"] for line in hunk]
 
 
 def test_the_change_is_read_against_the_files_that_the_agent_kept_and_never_against_other_bytes(
-    people: People,
+    people: CliOrg,
 ) -> None:
     people.office.release(artifacts=(subject("widget-1.0.tgz", OLD),))
     ask_for_next(people)
@@ -130,7 +130,7 @@ def test_the_change_is_read_against_the_files_that_the_agent_kept_and_never_agai
     assert changed_lines(people) == ["+"]
 
 
-def test_a_file_with_other_bytes_is_not_shown_as_the_release(people: People) -> None:
+def test_a_file_with_other_bytes_is_not_shown_as_the_release(people: CliOrg) -> None:
     ask_for_next(people)
     people.build(OLD, "widget-1.1.tgz")
     shown = people.run("bob", "review widget@1.1 widget-1.1.tgz --diff").text
@@ -138,7 +138,7 @@ def test_a_file_with_other_bytes_is_not_shown_as_the_release(people: People) -> 
     assert "not on this machine with the requested bytes" in shown
 
 
-def test_d_at_the_prompt_shows_the_change_and_signs_nothing(people: People) -> None:
+def test_d_at_the_prompt_shows_the_change_and_signs_nothing(people: CliOrg) -> None:
     ask_for_next(people)
     shown = people.refused("bob", "approve widget@1.1", "d", "", ends=3).text
     assert re.search(r"(?s)Approve widget 1.1.*\+ │ .*node setup.js.*Approve widget 1.1", shown)

@@ -13,12 +13,12 @@ from random import Random
 
 import pytest
 
+from quorumseal_addons.inspect.formats.decompression import BoundedStream, UnreadableArtifactError
 from quorumseal_addons.inspect.formats.tar_archive import BLOCK, read_entries
-from quorumseal_addons.inspect.formats.unpacking import Stream, UnreadableError
+from tests.harness.table_tests import for_each_row
 from tests.inspect.archives import entry, record, tar, with_field
 from tests.inspect.test_installers import needs
-from tests.inspect.test_reader import read
-from tests.stage.table import for_each_row
+from tests.inspect.test_sandboxed_reader import read
 
 pytestmark = pytest.mark.slow
 
@@ -102,10 +102,10 @@ def _describe(name: bytes, data: bytes) -> list[str]:
 
 
 def _list_as_we_do(archive: bytes) -> list[list[str]] | None:
-    stream = Stream(iter([archive]))
+    stream = BoundedStream(iter([archive]))
     try:
         return [_describe(each.name, stream.read(each.size)) for each in read_entries(stream) if each.is_file]
-    except UnreadableError:
+    except UnreadableArtifactError:
         return None
 
 

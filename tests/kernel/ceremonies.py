@@ -9,13 +9,13 @@ from datetime import datetime
 from functools import reduce
 from typing import Any, Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.ceremony import Ceremony, add_decision, open_ceremony
 from quorumseal.kernel.entries import Entry, EntryType
 from quorumseal.kernel.policy import Policy
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.value import replace
-from tests.stage.acme import EVERY_ROLE, FIRST
-from tests.stage.documents import START, approval, rejection, request, sign, with_digest
+from tests.harness.documents import START, approval, rejection, request, sign, with_digest
+from tests.harness.example_org import EVERY_ROLE, FIRST
 
 ENOUGH: Final = "alice, bob, carol, dan"
 _DECISION: Final = re.compile(r"([^ ,]+)( rejects)?( unchecked)?(?: as ([^,]+))?")

@@ -3,17 +3,17 @@
 
 from typing import Any, Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.ceremony import add_decision, open_ceremony
 from quorumseal.kernel.entries import EntryType
 from quorumseal.kernel.statements import Approval, Rejection
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.value import replace
-from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer
+from tests.harness.documents import DAY, START, names, request, sign
+from tests.harness.example_org import FIRST
+from tests.harness.keys import key
+from tests.harness.table_tests import for_each_row
 from tests.kernel.ceremonies import ceremony_of, entries_of, entry_after, policy_with
-from tests.stage.acme import FIRST
-from tests.stage.documents import DAY, START, names, request, sign
-from tests.stage.keys import key
-from tests.stage.table import for_each_row
+from tests.kernel.results import FOREIGN, MALFORMED, OK, answer
 
 CHAIN, SIGNATURE, PASSKEY = "ceremony.chain", "statement.signature", "statement.passkey"
 POLICY: Final = FIRST.policy

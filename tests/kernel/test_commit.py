@@ -4,14 +4,14 @@
 from datetime import timedelta
 from typing import Any, Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.commit import read_commit
 from quorumseal.kernel.entries import EntryType, Outcome, Revocation
-from quorumseal.value import replace
-from tests.kernel.answers import FOREIGN, OK, SKEW, TICK, answer
+from tests.harness.documents import DAY, START, rejection, request, subject
+from tests.harness.example_org import FIRST
+from tests.harness.table_tests import for_each_row
 from tests.kernel.ceremonies import entries_of, entry_after
-from tests.stage.acme import FIRST
-from tests.stage.documents import DAY, START, rejection, request, subject
-from tests.stage.table import for_each_row
+from tests.kernel.results import FOREIGN, OK, SKEW, TICK, answer
 
 POLICY: Final = FIRST.policy
 ENTRIES: Final = entries_of()

@@ -4,14 +4,14 @@
 from datetime import timedelta
 from typing import Any, Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action, ReleaseKey, Rule, Witness
-from quorumseal.value import replace
-from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer, reread
+from tests.harness.documents import DAY, log, names, need, revoked_keys, rule
+from tests.harness.example_org import FIRST, ROOT, TWO
+from tests.harness.keys import key
+from tests.harness.table_tests import for_each_row
 from tests.kernel.ceremonies import policy_with
-from tests.stage.acme import FIRST, ROOT, TWO
-from tests.stage.documents import DAY, log, names, need, revoked_keys, rule
-from tests.stage.keys import key
-from tests.stage.table import for_each_row
+from tests.kernel.results import FOREIGN, MALFORMED, OK, answer, reread
 
 INVALID, SECOND = "policy.invalid", timedelta(seconds=1)
 ONE: Final = (need("a"),)

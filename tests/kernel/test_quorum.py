@@ -5,12 +5,12 @@ from collections import Counter
 from collections.abc import Mapping, Set
 from itertools import product
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.quorum import count_seats, fill_seats
-from quorumseal.value import replace
-from tests.kernel.answers import MALFORMED, OK, answer, reread
-from tests.stage.acme import FOUR, ROOT
-from tests.stage.documents import need
-from tests.stage.table import for_each_row
+from tests.harness.documents import need
+from tests.harness.example_org import FOUR, ROOT
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import MALFORMED, OK, answer, reread
 
 
 def most_seated(seats: str, roles_of: Mapping[str, Set[str]]) -> int:

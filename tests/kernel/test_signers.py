@@ -4,13 +4,13 @@
 import hashlib
 from typing import Any, Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.signers import Key, Signer
-from quorumseal.value import replace
-from tests.kernel.answers import MALFORMED, OK, answer, reread
-from tests.stage.acme import FIRST, ROOT
-from tests.stage.documents import names, sign, signer
-from tests.stage.keys import key
-from tests.stage.table import for_each_row
+from tests.harness.documents import names, sign, signer
+from tests.harness.example_org import FIRST, ROOT
+from tests.harness.keys import key
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import MALFORMED, OK, answer, reread
 
 POLICY: Final = FIRST.policy
 

@@ -4,10 +4,10 @@
 from typing import Any
 
 from quorumseal.kernel.documents import NOTHING
-from tests.kernel.answers import FOREIGN, MALFORMED, OK, TICK, answer, reread
-from tests.stage.acme import FIRST
-from tests.stage.documents import DAY, START, names, request, subject
-from tests.stage.table import for_each_row
+from tests.harness.documents import DAY, START, names, request, subject
+from tests.harness.example_org import FIRST
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import FOREIGN, MALFORMED, OK, TICK, answer, reread
 
 
 @for_each_row(

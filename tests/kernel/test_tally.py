@@ -4,15 +4,15 @@
 from itertools import permutations
 from typing import Any, Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Policy
-from quorumseal.kernel.tally import Seats, Tally, check_approved, count
-from quorumseal.value import replace
-from tests.kernel.answers import FOREIGN, OK, answer, refusal_of
+from quorumseal.kernel.tally import RoleTally, Tally, check_approved, count
+from tests.harness.documents import names, need, rule, signer
+from tests.harness.example_org import FIRST, FOUR, TWO
+from tests.harness.keys import key
+from tests.harness.table_tests import for_each_row
 from tests.kernel.ceremonies import ENOUGH, ceremony_of, policy_with
-from tests.stage.acme import FIRST, FOUR, TWO
-from tests.stage.documents import names, need, rule, signer
-from tests.stage.keys import key
-from tests.stage.table import for_each_row
+from tests.kernel.results import FOREIGN, OK, answer, refusal_of
 
 INVALID, CANCELLED, VETOED, SHORT = "request.invalid", "ceremony.cancelled", "ceremony.vetoed", "quorum.short"
 FOR_RITA: Final[dict[str, Any]] = {"by": "ci", "on_behalf_of": "rita"}
@@ -172,7 +172,7 @@ def test_the_tally_says_who_sits_where_and_who_could_fill_one_more_seat(
 ) -> None:
     columns = zip(FOUR, sitting.split("|"), awaited.split("|"), strict=True)
     expected = tuple(
-        Seats(role=each.role, threshold=each.threshold, signers=(*sit.split(),), awaited=(*wait.split(),))
+        RoleTally(role=each.role, threshold=each.threshold, signers=(*sit.split(),), awaited=(*wait.split(),))
         for each, sit, wait in columns
     )
     assert tally_of(decisions, ruled(*FOUR)).seats == expected, case

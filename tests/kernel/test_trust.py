@@ -4,10 +4,10 @@
 import json
 from typing import Any, Final
 
-from quorumseal.kernel.trust import Trust, read_trust
-from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer
-from tests.stage.documents import DAY
-from tests.stage.table import for_each_row
+from quorumseal.kernel.trust import TrustFile, read_trust
+from tests.harness.documents import DAY
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import FOREIGN, MALFORMED, OK, answer
 
 WRITTEN: Final = {
     "root": FOREIGN,
@@ -20,7 +20,7 @@ WRITTEN: Final = {
 
 
 def test_a_trust_file_may_be_spelt_in_any_way() -> None:
-    assert read_trust(json.dumps(WRITTEN, indent=2).encode() + b"\n") == Trust(
+    assert read_trust(json.dumps(WRITTEN, indent=2).encode() + b"\n") == TrustFile(
         organisation="acme",
         root=FOREIGN,
         status_required=True,

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
 from quorumseal.keys import sources
 from quorumseal.keys.sources import (
     create_key_file,
@@ -21,7 +21,7 @@ from tests.keys.ssh import make_key, run
 
 
 def code_of(action: Callable[[], object]) -> str:
-    with pytest.raises(ExplainedError) as refused:
+    with pytest.raises(UserFacingError) as refused:
         action()
     return refused.value.code
 
@@ -101,7 +101,7 @@ def test_no_damage_to_a_key_file_ends_in_a_traceback(tmp_path: Path) -> None:
         for index in range(len(whole)):
             for damaged in whole[:index], whole[:index] + b"A" + whole[index + 1 :]:
                 file.write_bytes(damaged)
-                with suppress(ExplainedError):
+                with suppress(UserFacingError):
                     open_key(str(file), lambda: b"secret")
 
 

@@ -7,14 +7,16 @@ import tarfile
 
 import pytest
 
-from tests.stage.desk import eventually
-from tests.stage.team import OPERATOR, Team
-from tests.stage.vault import TOKEN, Vault
+from tests.harness.database_org import eventually
+from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.harness.vault import TOKEN, VaultServer
 
 pytestmark = pytest.mark.slow
 
 
-def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(team: Team, vault: Vault) -> None:
+def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(
+    team: ProcessOrg, vault: VaultServer
+) -> None:
     team.environment |= vault.environment
     team.found()
     (team.machine("ci") / "ci-1.pem").write_text(vault.make_key("story-ci"))
@@ -44,7 +46,7 @@ def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(team: Team, 
     assert not any(TOKEN.encode() in each.read_bytes() for each in team.folder.rglob("*") if each.is_file())
 
 
-def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: Team, vault: Vault) -> None:
+def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: ProcessOrg, vault: VaultServer) -> None:
     team.environment |= vault.environment
     team.found(options="--publish-to web")
     team.give("keeper", team.machine("consumer") / "trust.json")

@@ -6,14 +6,14 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
 from quorumseal.keys.sources import find_own_keys, open_key, read_public_key
 from quorumseal.keys.ssh_agent import SshAgentKey, list_agent_keys
 from quorumseal.proofs.signatures.encodings import ssh_string
 from quorumseal.proofs.signatures.keys import Scheme
+from tests.harness.keys import secret
 from tests.keys.ssh import SOFTHSM, add_to_agent, find_authenticator, make_key, run
 from tests.keys.test_key_files import never
-from tests.stage.keys import secret
 
 
 def scheme_that_signs(source: str) -> Scheme:
@@ -32,9 +32,9 @@ def test_the_ssh_agent_signs_for_a_fingerprint_or_a_file(ssh_agent: Path, kind: 
 
     key = open_key(source, never)
     run("ssh-add", "-D")
-    with pytest.raises(ExplainedError, match="did not sign"):
+    with pytest.raises(UserFacingError, match="did not sign"):
         key.sign(b"statement")
-    with pytest.raises(ExplainedError, match="No ssh-agent here has the key"):
+    with pytest.raises(UserFacingError, match="No ssh-agent here has the key"):
         open_key(source, never)
 
 
@@ -43,7 +43,7 @@ def test_the_ssh_agent_signs_for_a_fingerprint_or_a_file(ssh_agent: Path, kind: 
 )
 def test_a_security_key_signs_through_the_ssh_agent(ssh_agent: Path, kind: str, scheme: Scheme) -> None:
     file = make_key(ssh_agent / "key", kind, "", "-w", find_authenticator())
-    with pytest.raises(ExplainedError) as refused:
+    with pytest.raises(UserFacingError) as refused:
         open_key(file, never)
     assert refused.value.command == f"ssh-add {file}"
     run("ssh-add", "-q", "-S", find_authenticator(), file)
@@ -55,7 +55,7 @@ def test_a_security_key_that_needs_no_touch_signs_nothing(ssh_agent: Path) -> No
         ssh_agent / "key", "ed25519-sk", "", "-w", find_authenticator(), "-O", "no-touch-required"
     )
     run("ssh-add", "-q", "-S", find_authenticator(), file)
-    with pytest.raises(ExplainedError, match="does not hold"):
+    with pytest.raises(UserFacingError, match="does not hold"):
         open_key(file, never).sign(b"statement")
 
 
@@ -92,6 +92,6 @@ def test_an_ssh_agent_that_answers_nonsense_is_not_believed(
         listener.listen()
         threading.Thread(target=serve, daemon=True).start()
         assert list_agent_keys() == []
-        with pytest.raises(ExplainedError) as refused:
+        with pytest.raises(UserFacingError) as refused:
             SshAgentKey(public=secret("alice").public).sign(b"statement")
     assert refused.value.code == "key.ssh_agent"

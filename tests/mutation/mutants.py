@@ -131,7 +131,7 @@ def _shortened(node: ast.expr) -> Iterator[ast.AST]:
         case ast.Dict():
             pairs = zip(_without_one(node.keys), _without_one(node.values), strict=True)
             yield from (ast.Dict(keys, values) for keys, values in pairs)
-        case ast.Call(func=ast.Name(id="require" | "Refusal" | "replace")):
+        case ast.Call(func=ast.Name(id="require" | "QuorumsealError" | "replace")):
             # Elsewhere a missing argument is a TypeError, which any test would notice.
             yield from (_with(node, keywords=rest) for rest in _without_one(node.keywords))
         case ast.GeneratorExp() | ast.ListComp() | ast.SetComp() | ast.DictComp() if node.generators[-1].ifs:

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from quorumseal.refusal import Refusal, require
+from quorumseal.errors import QuorumsealError, require
 from tests.mutation import probe
 from tests.mutation.checks import Check, instrument
 from tests.mutation.deleted_checks import Campaign, find_problems, make_instrumented_copy
@@ -36,13 +36,13 @@ def test_each_kind_of_check_is_found(body: str, expected: list[str]) -> None:
 GUARDS = """
 def check_not_five(number):
     if number == 5:
-        raise Refusal("five")
+        raise QuorumsealError("five")
     return number
 
 def function(number):
     require(number != 1 and number != 2, "one or two")
     if number == 3 or number == 4:
-        raise Refusal("three or four")
+        raise QuorumsealError("three or four")
     return check_not_five(number)
 """
 
@@ -62,14 +62,14 @@ def function(number):
 def test_only_the_deleted_check_stops_refusing(
     deleted: str, accepted: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    namespace: dict[str, Any] = {"Refusal": Refusal, "require": require}
+    namespace: dict[str, Any] = {"QuorumsealError": QuorumsealError, "require": require}
     exec(instrument("module.py", GUARDS)[0], namespace)  # noqa: S102 - the source is the constant above
     monkeypatch.setenv(probe.DELETED_CHECK, f"module.py: {deleted}")
     for number in range(6):
         if number in accepted:
             assert namespace["function"](number) == number
         else:
-            with pytest.raises(Refusal):
+            with pytest.raises(QuorumsealError):
                 namespace["function"](number)
 
 

@@ -3,8 +3,8 @@
 
 import ast
 
+from tests.harness.table_tests import for_each_row
 from tests.mutation.mutants import find_mutants
-from tests.stage.table import for_each_row
 
 
 @for_each_row(

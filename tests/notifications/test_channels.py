@@ -17,19 +17,19 @@ import standardwebhooks
 from cloudevents.core.bindings.http import HTTPMessage, from_http_event
 
 from coordinator.process.server_certificate import make_self_signed
-from coordinator.publication.publisher import Publisher
-from coordinator.server.host import CoordinatorHost
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.cli.settings import reading_settings
-from quorumseal.seams.host import start_services
-from quorumseal.value import replace
-from quorumseal_addons.notifications.mail import Mail
-from quorumseal_addons.notifications.notification import Channel, Message, Notification, NotTakenError
+from coordinator.publication.bundle_writer import BundleWriter
+from coordinator.server.addon_host import CoordinatorHost
+from quorumseal.addon_api.host import start_services
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.system.settings import reading_settings
+from quorumseal_addons.notifications.email_channel import EmailChannel
+from quorumseal_addons.notifications.notification import Channel, DeliveryError, Message, Notification
 from quorumseal_addons.notifications.settings import read_settings
-from tests.notifications.stage import mail_receiver, web_receiver
-from tests.stage.desk import eventually
-from tests.stage.served import Served
-from tests.stage.table import for_each_row
+from tests.harness.database_org import eventually
+from tests.harness.grpc_org import GrpcOrg
+from tests.harness.table_tests import for_each_row
+from tests.notifications.harness import mail_receiver, web_receiver
 
 SECRETS = [f"whsec_{b64encode(bytes([each]) * 24).decode()}" for each in range(3)]
 MESSAGE = Message(
@@ -63,7 +63,7 @@ def channel_of(folder: Path, table: str, secret: str = SECRETS[0]) -> Channel:
 
 
 def failure_of(channel: Channel) -> str:
-    with pytest.raises(NotTakenError) as raised:
+    with pytest.raises(DeliveryError) as raised:
         channel.deliver(MESSAGE, at=datetime.now(UTC))
     return raised.value.reason
 
@@ -123,7 +123,7 @@ def test_a_mail_server_whose_challenge_is_no_base64_is_down(tmp_path: Path) -> N
         channel = channel_of(
             tmp_path, f'{MAIL}server = "127.0.0.1:{listener.getsockname()[1]}"\nsecurity = "plain"'
         )
-        assert isinstance(channel, Mail)
+        assert isinstance(channel, EmailChannel)
         assert failure_of(replace(channel, login=("a", "b"))) == "no mail is sent (it gives no usable answer)"
 
 
@@ -190,7 +190,7 @@ def test_a_receiver_that_redirects_refuses_or_drips_has_not_taken_it(
     ],
 )
 def test_a_mistake_is_named_without_the_secret(table: str, secret: str, said: str, tmp_path: Path) -> None:
-    with pytest.raises(ExplainedError) as raised:
+    with pytest.raises(UserFacingError) as raised:
         channel_of(tmp_path, table, secret)
     assert said in raised.value.reason
     assert "hunter2" not in raised.value.reason
@@ -199,8 +199,8 @@ def test_a_mistake_is_named_without_the_secret(table: str, secret: str, said: st
 @pytest.mark.slow
 def test_a_receiver_that_hangs_holds_up_no_other(tmp_path: Path, database_url: str) -> None:
     stop, settings = threading.Event(), tmp_path / "coordinator.toml"
-    with Served(database_url) as served, mail_receiver() as mail:
-        host = CoordinatorHost(served.writer, Publisher(served.writer, ()), settings)
+    with GrpcOrg(database_url) as served, mail_receiver() as mail:
+        host = CoordinatorHost(served.writer, BundleWriter(served.writer, ()), settings)
         with web_receiver(None) as hanging:
             (tmp_path / "secret").write_text(hanging.url)
             server = f'server = "127.0.0.1:{mail.port}"\nsecurity = "plain"'
@@ -223,11 +223,11 @@ def test_a_receiver_that_hangs_holds_up_no_other(tmp_path: Path, database_url: s
 @pytest.mark.slow
 def test_a_bundle_is_published_only_once_it_lies_in_every_place(tmp_path: Path) -> None:
     (tmp_path / "blocked").touch()
-    with Served(str(tmp_path / "log.sqlite")) as served:
+    with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
         asked = served.approve(served.ask())
-        assert not Publisher(served.writer, ()).has_published(asked.digest)
+        assert not BundleWriter(served.writer, ()).has_published(asked.digest)
         served.witness()
         for places, expected in ((["web"], True), (["web", "blocked"], False)):
-            with closing(Publisher(served.writer, [tmp_path / each for each in places])) as publisher:
+            with closing(BundleWriter(served.writer, [tmp_path / each for each in places])) as publisher:
                 publisher.start()
                 assert publisher.has_published(asked.digest) == expected

@@ -1,15 +1,15 @@
 # SPDX-License-Identifier: Apache-2.0
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
 from quorumseal.record.findings import Finding, Findings, arrange_findings, read_findings, write_findings
-from quorumseal.record.marks import Mark
-from quorumseal.value import replace
-from tests.kernel.answers import MALFORMED, answer
-from tests.stage.records import BUILT, SCRIPT
-from tests.stage.table import for_each_row
+from quorumseal.record.severity import Severity
+from tests.harness.org_with_findings import BUILT, SCRIPT
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import MALFORMED, answer
 
 
-def many(count: int, mark: Mark) -> list[Finding]:
+def many(count: int, mark: Severity) -> list[Finding]:
     return [Finding(code=f"{mark}-{number}", mark=mark, says="x") for number in range(count)]
 
 
@@ -25,9 +25,14 @@ def test_what_is_too_long_is_cut_before_it_is_shown_and_signed() -> None:
 
 
 @for_each_row(
-    "mark, told", [(Mark.WARNING, Mark.WARNING), (Mark.UNKNOWN, Mark.UNKNOWN), (Mark.PROVED, Mark.FACT)]
+    "mark, told",
+    [
+        (Severity.WARNING, Severity.WARNING),
+        (Severity.UNKNOWN, Severity.UNKNOWN),
+        (Severity.PROVED, Severity.FACT),
+    ],
 )
-def test_findings_without_room_are_counted_under_their_worst_mark(mark: Mark, told: Mark) -> None:
+def test_findings_without_room_are_counted_under_their_worst_mark(mark: Severity, told: Severity) -> None:
     assert len(arrange_findings(many(40, mark))) == 40
     *kept, last = arrange_findings([*many(41, mark), SCRIPT])
     assert (kept[0], len(kept), last.mark, last.says) == (SCRIPT, 39, told, "3 more findings have no room")
@@ -35,7 +40,7 @@ def test_findings_without_room_are_counted_under_their_worst_mark(mark: Mark, to
 
 def test_the_largest_findings_can_be_read() -> None:
     text = "\x01" * 200
-    largest = [replace(each, says=text, quotes=(text,) * 3) for each in many(40, Mark.ALARM)]
+    largest = [replace(each, says=text, quotes=(text,) * 3) for each in many(40, Severity.ALARM)]
     assert len(read_findings(write_findings(largest))) == 40
 
 
@@ -43,10 +48,10 @@ def test_the_largest_findings_can_be_read() -> None:
     "content",
     [
         b"",
-        write_file(Findings(findings=tuple(many(41, Mark.FACT)))),
+        write_file(Findings(findings=tuple(many(41, Severity.FACT)))),
         write_file(Findings(findings=(replace(SCRIPT, says="x" * 201),))),
         write_file(Findings(findings=(replace(SCRIPT, quotes=("x",) * 4),))),
-        write_file(Findings(findings=(replace(SCRIPT, mark=Mark.WAITING),))),
+        write_file(Findings(findings=(replace(SCRIPT, mark=Severity.WAITING),))),
         write_file(Findings(findings=(replace(SCRIPT, code="all clear ✓"),))),
     ],
 )

@@ -5,53 +5,53 @@ from typing import Any
 
 import pytest
 
+from quorumseal.frozen import plain, replace
 from quorumseal.kernel.entries import FIRST_HEAD
-from quorumseal.record.attached import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT
+from quorumseal.record.attachments import MISSING_FINDINGS, MISSING_TEXT, UNREADABLE_TEXT
 from quorumseal.record.findings import Finding
-from quorumseal.record.marks import Mark
-from quorumseal.record.record import Record, Task, digests_to_read
+from quorumseal.record.record import PendingAction, ReleaseRecord, digests_to_read
 from quorumseal.record.requests import SharedFinding
+from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import DecisionNotes, Evidence, Extension, Reminder, Report
-from quorumseal.value import plain, replace
-from tests.stage.documents import DAY, HOUR, MINUTE, START, approval, rejection, revoked_keys, subject
-from tests.stage.issuer import Issuer
-from tests.stage.office import POLICY, ROLES, witnessed_log
-from tests.stage.records import BUILT, SCRIPT, CarefulOffice
-from tests.stage.table import for_each_row
+from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, rejection, revoked_keys, subject
+from tests.harness.in_memory_org import POLICY, ROLES, witnessed_log
+from tests.harness.oidc_issuer import FakeOidcIssuer
+from tests.harness.org_with_findings import BUILT, SCRIPT, OrgWithFindings
+from tests.harness.table_tests import for_each_row
 
 PEOPLE = "alice bob carol dan rita"
 
 
-def steps(record: Record) -> str:
+def steps(record: ReleaseRecord) -> str:
     return "; ".join(f"{each.do} {' '.join(each.who)}" for each in record.next)
 
 
-def steal_from_dan(office: CarefulOffice) -> None:
+def steal_from_dan(office: OrgWithFindings) -> None:
     office.release(by="alice dan")
     others = tuple(each for each in POLICY.signers if each.name != "dan")
     office.change(signers=others, revoked_keys=revoked_keys("dan"))
 
 
-def forget(office: CarefulOffice) -> None:
+def forget(office: OrgWithFindings) -> None:
     """Start a new log that inherits nothing."""
     office.change()
     office.adopt(replace(office.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
 
 
-def then(*acts: Callable[[CarefulOffice], object]) -> Callable[[CarefulOffice], object]:
+def then(*acts: Callable[[OrgWithFindings], object]) -> Callable[[OrgWithFindings], object]:
     return lambda office: [act(office) for act in acts]
 
 
-def released(action: str = "release", **changes: Any) -> Callable[[CarefulOffice], object]:
+def released(action: str = "release", **changes: Any) -> Callable[[OrgWithFindings], object]:
     return lambda office: office.release("1.0", action, **changes)
 
 
-def asked(action: str = "release") -> Callable[[CarefulOffice], object]:
+def asked(action: str = "release") -> Callable[[OrgWithFindings], object]:
     return lambda office: office.ask("rita", action)
 
 
-def later(days: int) -> Callable[[CarefulOffice], object]:
+def later(days: int) -> Callable[[OrgWithFindings], object]:
     return lambda office: office.wait(days * DAY)
 
 
@@ -122,16 +122,16 @@ STORIES = [
 @pytest.mark.slow
 @for_each_row("title, story, state, next_steps", STORIES, ids=lambda row: row[0])
 def test_a_record_says_how_a_release_stands_and_who_can_do_what(
-    title: str, story: Callable[[CarefulOffice], object], state: str, next_steps: str
+    title: str, story: Callable[[OrgWithFindings], object], state: str, next_steps: str
 ) -> None:
-    story(office := CarefulOffice())
+    story(office := OrgWithFindings())
     record = office.record()
     assert (record.verdict.state, steps(record)) == (state, next_steps), title
     assert json.dumps(plain(record))
 
 
 def test_a_deadline_passes_without_a_coordinator_but_a_veto_window_commits_nothing() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     office.ask()
     office.approve(office.ask("rita", "break-glass", "2.0"))
     office.now += HOUR
@@ -141,7 +141,7 @@ def test_a_deadline_passes_without_a_coordinator_but_a_veto_window_commits_nothi
 
 
 def test_only_who_signed_a_no_is_named_for_an_ending() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     office.reject(office.reject(office.ask(), "alice"), "carol")
     office.reject(office.reject(office.ask(), "alice"), "bob")
     office.reject(office.ask(), "rita")
@@ -155,7 +155,7 @@ def test_only_who_signed_a_no_is_named_for_an_ending() -> None:
 
 
 def test_a_request_tells_who_asked_for_what_and_who_sits_where() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     evidence = Evidence(name="tests.xml", attachment=office.attach("<tests/>"))
     request = office.ask("ci", on_behalf_of="rita", notes=office.because("Faster", evidence=(evidence,)))
     office.approve(request, "alice", notes=office.found(SCRIPT, why="Our helper"))
@@ -176,7 +176,7 @@ def test_a_request_tells_who_asked_for_what_and_who_sits_where() -> None:
 
 
 def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     urgent = office.release(action="break-glass")
     ratification = office.ask()
     office.declare(Extension, "rita", request=ratification.digest, deadline=START + 5 * DAY)
@@ -210,17 +210,17 @@ def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
 
 
 def test_findings_add_up_and_what_a_member_calls_proved_is_their_claim() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     request = office.approve(office.ask(), "alice", notes=office.found(BUILT))
     office.approve(request, "carol", notes=office.found(BUILT, SCRIPT))
     assert [(each.finding.code, each.finding.mark, each.signed_by) for each in office.record().findings] == [
-        ("script", Mark.ALARM, ("carol",)),
-        ("built", Mark.CLAIM, ("alice", "carol")),
+        ("script", Severity.ALARM, ("carol",)),
+        ("built", Severity.CLAIM, ("alice", "carol")),
     ]
 
 
 def test_asking_again_washes_no_warning_away_but_other_files_have_their_own() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     office.submit(rejection("carol", first := office.ask(), office.now, ""))
     office.reject(office.approve(first, "alice", notes=office.found(SCRIPT)), "rita")
     again = office.ask()
@@ -231,7 +231,7 @@ def test_asking_again_washes_no_warning_away_but_other_files_have_their_own() ->
 
 
 def test_a_calmer_second_approval_takes_no_warning_back() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     request = office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
     office.force(
         "statement", approval("alice", request, office.now, ROLES, notes=office.found()).to_json(), request
@@ -240,16 +240,16 @@ def test_a_calmer_second_approval_takes_no_warning_back() -> None:
 
 
 def test_one_member_cannot_add_findings_without_end() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     for attempt in range(3):
-        flood = (Finding(code=f"c{attempt}-{each}", mark=Mark.ALARM, says="x") for each in range(40))
+        flood = (Finding(code=f"c{attempt}-{each}", mark=Severity.ALARM, says="x") for each in range(40))
         office.reject(office.approve(office.ask(), "alice", notes=office.found(*flood)), "rita")
     assert len(office.record().findings) == 40
 
 
 @for_each_row("fate", ["unnamed", "withheld", "changed", "unreadable"])
 def test_findings_that_are_missing_are_an_alarm(fate: str) -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     digest = office.attach("{}") if fate == "unreadable" else office.found(SCRIPT)["findings"]
     office.approve(
         office.ask(), "alice", notes=None if fate == "unnamed" else DecisionNotes(findings=digest).to_json()
@@ -264,7 +264,7 @@ def test_findings_that_are_missing_are_an_alarm(fate: str) -> None:
 
 
 def test_a_text_is_bounded_and_said_to_be_missing_if_it_is_not_the_signed_one() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     office.ask(notes=(notes := office.because("é" * 100_000)))
     assert office.record().requests[0].reason == "é" * 3999 + "…"
     office.attachments[notes["reason"]] = Attachment.of(b"All is well", salt=bytes(16))
@@ -273,7 +273,7 @@ def test_a_text_is_bounded_and_said_to_be_missing_if_it_is_not_the_signed_one() 
 
 @for_each_row("action", ["hold", "revoke"])
 def test_a_release_is_stopped_once_it_is_held_or_revoked(action: str) -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     office.release()
     assert not office.record().is_stopped
     office.release(action=action)
@@ -281,7 +281,7 @@ def test_a_release_is_stopped_once_it_is_held_or_revoked(action: str) -> None:
 
 
 def test_a_phone_is_named_for_a_finding_only_where_nobody_else_is() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     office.approve(office.approve(office.ask(), "bob/phone"), "carol")
     (request,) = office.record().requests
     for signed_by, finders in (("bob", "carol"), ("carol",)), (("bob",), ("bob",)):
@@ -289,7 +289,7 @@ def test_a_phone_is_named_for_a_finding_only_where_nobody_else_is() -> None:
 
 
 def test_a_record_says_that_notes_are_unreadable_and_still_names_who_can_veto() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     office.change_by_newer_version()
     request = office.force_request("rita", "break-glass", notes={"future_field": 1})
     for name in ("alice", "carol"):
@@ -298,21 +298,21 @@ def test_a_record_says_that_notes_are_unreadable_and_still_names_who_can_veto() 
     record = office.record()
     assert {event.wrote for event in record.timeline} == {UNREADABLE_TEXT}
     assert [shared.finding.code for shared in record.findings] == ["findings-missing"]
-    assert [(step.do, step.who) for step in record.next] == [(Task.VETO, ("bob", "dan"))]
+    assert [(step.do, step.who) for step in record.next] == [(PendingAction.VETO, ("bob", "dan"))]
 
 
 def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> None:
-    office = CarefulOffice(notes=Issuer().terms(machine="ci").to_json())
+    office = OrgWithFindings(notes=FakeOidcIssuer().terms(machine="ci").to_json())
     request = office.approve(office.ask(), "alice", notes={})
     original = office.case(request).ceremony.decisions[0].decision.digest
     office.ask("ci", on_behalf_of="bob")
     office.change()
     assert [(step.do, step.who) for step in office.record().next] == [
-        (Task.RESUME, ("rita",)),
-        (Task.RERUN_JOB, ("bob",)),
+        (PendingAction.RESUME, ("rita",)),
+        (PendingAction.RERUN_JOB, ("bob",)),
     ]
     resumed = office.resume(request)
-    assert (office.record().next[-1].do, office.record().next[-1].who) == (Task.RENEW, ("alice",))
+    assert (office.record().next[-1].do, office.record().next[-1].who) == (PendingAction.RENEW, ("alice",))
     office.approve(resumed, "alice", "engineering", notes={"renews": original})
     record = office.record()
     assert record.request(resumed.digest).seats[0].signed[0].is_renewed

@@ -3,16 +3,16 @@
 
 from typing import Final
 
-from quorumseal.cli.refusals import Exit
+from quorumseal.errors import ExitCode
+from tests.harness.process_org import CommandResult
 from tests.recovery.invariants import Invariant
 from tests.recovery.model import Commit, Expectation
 from tests.recovery.organization import CONSUMER, Organization, artifact_name, download_site
-from tests.stage.team import Answer
 
 _PROMISES: Final = {
-    Expectation.VALID: (Exit.DONE, Invariant.HONEST_RELEASES_SURVIVE),
-    Expectation.VOID: (Exit.REVOKED, Invariant.STOLEN_KEYS_COUNT_FOR_NOTHING),
-    Expectation.REVOKED: (Exit.REVOKED, Invariant.RESTORES_KEEP_ONE_HISTORY),
+    Expectation.VALID: (ExitCode.DONE, Invariant.HONEST_RELEASES_SURVIVE),
+    Expectation.VOID: (ExitCode.REVOKED, Invariant.STOLEN_KEYS_COUNT_FOR_NOTHING),
+    Expectation.REVOKED: (ExitCode.REVOKED, Invariant.RESTORES_KEEP_ONE_HISTORY),
 }
 
 
@@ -43,12 +43,12 @@ def check_consumers(organization: Organization) -> None:
     ]:
         answer = _verify(organization, release, "--trust new-trust.json")
         Invariant.NEW_TRUST_FILES_REJECT_OLD_POLICIES.check(
-            answer.exit in (Exit.REFUSED, Exit.CANNOT_TELL),
+            answer.exit in (ExitCode.REFUSED, ExitCode.CANNOT_TELL),
             f"With only the files of policy {release.policy_number}, `verify` exits with {answer.exit} for"
             f" version {release.version}: {answer.text}",
         )
 
 
-def _verify(organization: Organization, release: Commit, options: str) -> Answer:
+def _verify(organization: Organization, release: Commit, options: str) -> CommandResult:
     artifact = f"../{download_site(release.version)}/{artifact_name(release.version)}"
     return organization.attempt(CONSUMER, f"verify {artifact} --version {release.version} {options}")

@@ -7,12 +7,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from tests.explorers.story import Story
 from tests.recovery import events, restores
 from tests.recovery.consumers import check_consumers
 from tests.recovery.machines import open_machines
 from tests.recovery.model import ROOT_THRESHOLD
 from tests.recovery.organization import Organization
+from tests.simulation.scenario import RandomScenario
 
 EVENTS_PER_HISTORY: Final = 10
 
@@ -30,7 +30,7 @@ def play_history(seed: int, trace: Callable[[str], None] = lambda _: None) -> Co
         InvariantViolationError: The product broke a promise. This and any other exception carries a note
             with the seed, the history so far, and the command that replays it.
     """
-    story = Story(seed)
+    story = RandomScenario(seed)
     try:
         with TemporaryDirectory() as directory, open_machines(Path(directory)) as machines:
             _play(Organization(machines, story, trace))

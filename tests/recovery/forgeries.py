@@ -5,14 +5,14 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
 
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Rejection, Statement
-from quorumseal.refusal import Refusal
-from quorumseal.rules.blocks import keys_of
-from quorumseal.rules.cases import cases_of
-from quorumseal.rules.notes import Block, attachments_of
-from quorumseal.value import replace
+from quorumseal.rules.ceremony_state import cases_of
+from quorumseal.rules.key_blocks import keys_of
+from quorumseal.rules.notes import KeyBlock, attachments_of
 from signer_agent.agent import Agent
-from signer_agent.home.home import Home
+from signer_agent.home.home import AgentHome
 from signer_agent.signing.statements import now, sign_draft
 
 
@@ -46,7 +46,7 @@ def send_block(laptop: Path, target: str) -> str | None:
     def draft(agent: Agent) -> Statement:
         policy = agent.state.policy
         keys = keys_of(target, policy, agent.state.root)
-        return Block(
+        return KeyBlock(
             signer=agent.settings.name, signed_at=now(), policy=policy.digest, owner=target, keys=keys
         )
 
@@ -55,12 +55,12 @@ def send_block(laptop: Path, target: str) -> str | None:
 
 def _send(laptop: Path, draft: Callable[[Agent], Statement]) -> str | None:
     """Return the error code with which the coordinator refuses the statement, or None if it accepts it."""
-    with Agent(Home(laptop / ".quorumseal")) as agent:
+    with Agent(AgentHome(laptop / ".quorumseal")) as agent:
         try:
             agent.read_unconfirmed()
             statement = draft(agent)
             attachments = agent.attachments(attachments_of(statement))
             agent.link.submit(sign_draft(agent, statement), [*attachments.values()])
-        except Refusal as refusal:
+        except QuorumsealError as refusal:
             return refusal.code
     return None

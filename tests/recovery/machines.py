@@ -18,10 +18,10 @@ from typing import Final
 import pytest
 
 from coordinator.server.coordinator import running
-from coordinator.server.settings import Folder, read_settings
-from quorumseal.wire import connection
-from tests.stage.downloads import run
-from tests.stage.team import Answer, free_address
+from coordinator.server.settings import DataDirectory, read_settings
+from quorumseal.wire import grpc_client
+from tests.harness.consumer_dir import run
+from tests.harness.process_org import CommandResult, free_address
 
 OPERATOR: Final = "operator"
 
@@ -41,7 +41,7 @@ class Machines:
         (self._directory / machine).mkdir(exist_ok=True)
         return self._directory / machine
 
-    def run(self, machine: str, command: str, *, types_yes: bool = False) -> Answer:
+    def run(self, machine: str, command: str, *, types_yes: bool = False) -> CommandResult:
         """Run ``quorumseal COMMAND``. With ``types_yes``, a person at a terminal confirms every prompt."""
         directory = self.directory(machine)
         with pytest.MonkeyPatch.context() as patch, _standard_input(types_yes=types_yes) as standard_input:
@@ -50,12 +50,14 @@ class Machines:
             patch.setenv("HOME", str(directory))
             patch.setattr(sys, "stdin", standard_input)
             if not self._is_serving:  # An agent would otherwise retry for ten seconds.
-                patch.setattr(connection, "connect", partial(connection.connect, patience=0))
+                patch.setattr(grpc_client, "connect", partial(grpc_client.connect, patience=0))
             return run(directory, *shlex.split(command))
 
     def start_coordinator(self) -> None:
         """Do what ``coordinator run`` does, except for logging and signal handling."""
-        self._coordinator.enter_context(running(read_settings(Folder(path=self.coordinator_directory))))
+        self._coordinator.enter_context(
+            running(read_settings(DataDirectory(path=self.coordinator_directory)))
+        )
         self._is_serving = True
 
     def stop_coordinator(self) -> None:

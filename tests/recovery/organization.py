@@ -7,11 +7,11 @@ from contextlib import contextmanager
 from itertools import count
 from typing import Final
 
-from tests.explorers.story import Story
+from tests.harness.process_org import CommandResult
 from tests.recovery.invariants import Invariant
 from tests.recovery.machines import OPERATOR, Machines
 from tests.recovery.model import ROLES, ROOT_THRESHOLD, Member, Model
-from tests.stage.team import Answer
+from tests.simulation.scenario import RandomScenario
 
 _NEW_LAPTOP_OPTIONS: Final = "--new-key --no-passphrase --no-at-login --yes"
 CONSUMER: Final = "consumer"
@@ -52,7 +52,7 @@ def download_site(version: str) -> str:
 class Organization:
     """The state of one history: the real machines, the model, and the source of random choices."""
 
-    def __init__(self, machines: Machines, story: Story, trace: Callable[[str], None]) -> None:
+    def __init__(self, machines: Machines, story: RandomScenario, trace: Callable[[str], None]) -> None:
         self.machines, self.story, self._trace = machines, story, trace
         self.model = Model(
             members=[
@@ -73,7 +73,7 @@ class Organization:
 
     # Commands.
 
-    def attempt(self, who: Member | str, command: str, *, types_yes: bool = False) -> Answer:
+    def attempt(self, who: Member | str, command: str, *, types_yes: bool = False) -> CommandResult:
         """Run a command that may fail, on a member's laptop or on a named machine."""
         machine = who.laptop if isinstance(who, Member) else who
         answer = self.machines.run(machine, command, types_yes=types_yes)
@@ -90,7 +90,7 @@ class Organization:
         *,
         types_yes: bool = False,
         promised_by: Invariant = Invariant.PROCEDURES_SUCCEED,
-    ) -> Answer:
+    ) -> CommandResult:
         """Run a command that must succeed."""
         answer = self.attempt(who, command, types_yes=types_yes)
         machine = who.laptop if isinstance(who, Member) else who
@@ -193,7 +193,7 @@ class Organization:
         self.run(second, f"policy sign {proposal} --yes")
         self.check_policy_adopted(second)
 
-    def proposal_in(self, answer: Answer) -> str:
+    def proposal_in(self, answer: CommandResult) -> str:
         """Return the name of the proposal that an honest member has signed without naming it."""
         proposal = str(answer.json["proposal"])
         is_own = proposal not in self.model.thief_proposals

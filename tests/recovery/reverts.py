@@ -14,20 +14,20 @@ from typing import Any, Final
 
 import pytest
 
-from coordinator.grpc_api import callers
-from coordinator.log import rewind_detector
+from coordinator.grpc_api import authentication
+from coordinator.log import rollback_detector
+from quorumseal.errors import require
+from quorumseal.frozen import replace
 from quorumseal.governance import changes
 from quorumseal.governance.commit_times import CommitTimes
-from quorumseal.refusal import require
-from quorumseal.rules import labels, renewal, state
-from quorumseal.rules.blocks import listed_keys
-from quorumseal.rules.cases import Case, load_case
-from quorumseal.rules.history import Logged
+from quorumseal.rules import index_keys, renewal, state
+from quorumseal.rules.ceremony_state import CeremonyState, load_case
+from quorumseal.rules.key_blocks import listed_keys
+from quorumseal.rules.log_store import StoredEntry
 from quorumseal.rules.proposals import Proposal
-from quorumseal.rules.step import Step
-from quorumseal.value import replace
-from signer_agent.home.home import Home
-from signer_agent.organisation import proposals, show_command, sign_command
+from quorumseal.rules.state_machine import CoordinatorStateMachine
+from signer_agent.home.home import AgentHome
+from signer_agent.organization import proposals, show_command, sign_command
 
 Revert = Callable[[pytest.MonkeyPatch], None]
 
@@ -39,7 +39,7 @@ def issue_the_founding_trust_file(patch: pytest.MonkeyPatch) -> None:
     def run(arguments: Namespace) -> int:
         if not arguments.trust:
             return fixed_run(arguments)
-        print(Home.find(arguments.home).trust_file.read_text())  # noqa: T201
+        print(AgentHome.find(arguments.home).trust_file.read_text())  # noqa: T201
         return 0
 
     patch.setattr(show_command, "run", run)
@@ -47,7 +47,7 @@ def issue_the_founding_trust_file(patch: pytest.MonkeyPatch) -> None:
 
 def lock_out_blocked_root_members(patch: pytest.MonkeyPatch) -> None:
     """The coordinator refuses every call from a blocked agent, even those needed to sign a policy."""
-    patch.setattr(callers, "_OPEN_TO_BLOCKED_ROOT_MEMBERS", ())
+    patch.setattr(authentication, "_OPEN_TO_BLOCKED_ROOT_MEMBERS", ())
 
 
 def spare_retired_keys(patch: pytest.MonkeyPatch) -> None:
@@ -59,28 +59,30 @@ def trust_dates_in_the_log(patch: pytest.MonkeyPatch) -> None:
     """A commit precedes a theft if its own dates, and those of all earlier commits, say so."""
 
     def commits_before(self: CommitTimes, instant: datetime, _distrusted: Set[str]) -> set[str]:
-        def is_earlier(commit: Logged) -> bool:
+        def is_earlier(commit: StoredEntry) -> bool:
             ceremony = load_case(self._history, commit.entry.ceremony or "").ceremony
             statements = (ceremony.request, *(signed.decision for signed in ceremony.decisions))
             return max(commit.entry.at, *(statement.signed_at for statement in statements)) < instant
 
-        return {commit.entry.digest for commit in takewhile(is_earlier, self._history.find(labels.COMMITS))}
+        return {
+            commit.entry.digest for commit in takewhile(is_earlier, self._history.find(index_keys.COMMITS))
+        }
 
     patch.setattr(CommitTimes, "commits_before", commits_before)
 
 
 def let_signed_policies_wait(patch: pytest.MonkeyPatch) -> None:
     """A policy that removes no key waits for open requests, and ``policy sign`` succeeds nevertheless."""
-    fixed_adopt = Step.adopt
+    fixed_adopt = CoordinatorStateMachine.adopt
 
-    def adopt(self: Step, proposal: Proposal) -> None:
+    def adopt(self: CoordinatorStateMachine, proposal: Proposal) -> None:
         old, policy = self.state, proposal.policy
         if old is not None and old.open and policy.log.origin == old.policy.log.origin:
             kept_keys = listed_keys(policy, proposal.root or old.root)
             require(not listed_keys(old.policy, old.root) <= kept_keys, "proposal.waiting")
         fixed_adopt(self, proposal)
 
-    patch.setattr(Step, "adopt", adopt)
+    patch.setattr(CoordinatorStateMachine, "adopt", adopt)
     patch.setattr(proposals, "_check_removed_by", lambda *_: None)
 
 
@@ -88,7 +90,7 @@ def end_blocks_with_every_policy(patch: pytest.MonkeyPatch) -> None:
     """Any new policy ends all blocks. This design was rejected, and no version had it."""
     fixed_adopted = state._adopted
 
-    def adopted(*arguments: Any) -> state.Folded:
+    def adopted(*arguments: Any) -> state.StagedEntry:
         folded = fixed_adopted(*arguments)
         return replace(folded, state=replace(folded.state, blocked=frozenset()))
 
@@ -97,7 +99,7 @@ def end_blocks_with_every_policy(patch: pytest.MonkeyPatch) -> None:
 
 def forget_absent_witnesses(patch: pytest.MonkeyPatch) -> None:
     """A restored database does not wait for witnesses, as it did not once a member's copy was imported."""
-    patch.setattr(rewind_detector, "has_moved", lambda *_: False)
+    patch.setattr(rollback_detector, "has_moved", lambda *_: False)
 
 
 def sign_any_proposal_with_yes(patch: pytest.MonkeyPatch) -> None:
@@ -108,7 +110,7 @@ def sign_any_proposal_with_yes(patch: pytest.MonkeyPatch) -> None:
 def renew_used_approvals(patch: pytest.MonkeyPatch) -> None:
     """An approval can be renewed although a later request ended. This design was rejected, too."""
 
-    def since_last_ending(cases: Sequence[Case]) -> Sequence[Case]:
+    def since_last_ending(cases: Sequence[CeremonyState]) -> Sequence[CeremonyState]:
         return [case for case in cases if case.is_interrupted or not case.ending]
 
     patch.setattr(renewal, "_since_last_ending", since_last_ending)

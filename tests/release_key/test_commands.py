@@ -14,43 +14,43 @@ from typing import Any
 import pytest
 
 from quorumseal.cli.main import main
-from quorumseal.governance.commented_file import write_plan
-from quorumseal.governance.plan import plan_of
-from quorumseal.governance.policy_file import read_plan
+from quorumseal.frozen import replace
+from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.policy_file_writer import write_plan
 from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, read_file, write_file
-from quorumseal.value import replace
-from quorumseal_addons.release_key.questions import Answer as Signed
-from quorumseal_addons.release_key.questions import MachineQuestion
+from quorumseal_addons.release_key.signing_protocol import SignRequest
+from quorumseal_addons.release_key.signing_protocol import SignResponse as Signed
+from tests.harness.documents import MINUTE
+from tests.harness.grpc_org import now
+from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg
+from tests.harness.process_org import CommandResult
 from tests.keys import ssh
-from tests.release_key.keeper import RULES
-from tests.stage.documents import MINUTE
-from tests.stage.office import POLICY, ROOT, Office
-from tests.stage.served import now
-from tests.stage.team import Answer
+from tests.release_key.harness import RULES
 
 CREATE = "release-key create --product widget --trust trust.json --json"
 PLAN = write_plan(plan_of(ROOT, replace(POLICY, rules=RULES)))
 MANUAL = Path(__file__).resolve().parents[2] / "docs/manuals/release-key.md"
-Run = Callable[..., Answer]
+Run = Callable[..., CommandResult]
 
 
 @pytest.fixture
 def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Run:
     monkeypatch.chdir(tmp_path)
-    Path("trust.json").write_bytes(write_file(Office().trust))
+    Path("trust.json").write_bytes(write_file(InMemoryOrg().trust))
 
-    def command(line: str, given: bytes = b"") -> Answer:
+    def command(line: str, given: bytes = b"") -> CommandResult:
         monkeypatch.setattr(sys, "stdin", io.TextIOWrapper(io.BytesIO(given)))
-        return Answer(main(line.split()), *capsys.readouterr())
+        return CommandResult(main(line.split()), *capsys.readouterr())
 
     return command
 
 
-def sign_as_set_up(run: Run, setup: dict[str, Any], **changes: Any) -> Answer:
-    office = Office(at=now() - 60 * MINUTE, release_keys=read_plan(PLAN + setup["policy"]).release_keys)
+def sign_as_set_up(run: Run, setup: dict[str, Any], **changes: Any) -> CommandResult:
+    office = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=read_plan(PLAN + setup["policy"]).release_keys)
     asked = office.release(**changes)
     command = tomllib.loads(setup["settings"])["release_key"]["command"]
-    question = MachineQuestion(bundle=office.bundle(asked), status=office.status_file())
+    question = SignRequest(bundle=office.bundle(asked), status=office.status_file())
     return run(" ".join(command[command.index("release-key") :]), write_file(question))
 
 
@@ -76,7 +76,7 @@ def test_a_refusal_is_said_in_words_and_has_no_signature(run: Run) -> None:
         b"{}",
         b"[" * 100_000,
         b" " * (MAX_DOCUMENT_BYTES + 1),
-        write_file(MachineQuestion(bundle=b"x", status=b"x")),
+        write_file(SignRequest(bundle=b"x", status=b"x")),
     ],
     ids=len,
 )
@@ -90,7 +90,7 @@ def test_create_says_what_it_lacks(run: Run) -> None:
     assert "--trust" in run("release-key create --product widget").text
     assert "cannot be made" in run(f"{CREATE} --folder trust.json/below").text
     run(CREATE)
-    Path("trust.json").write_bytes(write_file(replace(Office().trust, organisation="other")))
+    Path("trust.json").write_bytes(write_file(replace(InMemoryOrg().trust, organisation="other")))
     assert "signs for acme already" in run(CREATE).text
 
 
@@ -117,11 +117,11 @@ def test_a_key_in_a_token_signs_as_the_manual_says(tmp_path: Path, monkeypatch: 
         Path(name).write_text(text)
         Path(name).chmod(0o700)
 
-    def with_token(line: str, given: bytes = b"") -> Answer:
+    def with_token(line: str, given: bytes = b"") -> CommandResult:
         words = ["./with-token", sys.executable, "-m", "quorumseal", *line.partition(" --key ")[0].split()]
         done = subprocess.run(words, input=given.decode(), capture_output=True, text=True, check=False)
         assert done.returncode == 0, done.stderr
-        return Answer(done.returncode, done.stdout, done.stderr)
+        return CommandResult(done.returncode, done.stdout, done.stderr)
 
     assert "signatures" in sign_as_set_up(with_token, with_token(CREATE).json["release_key"]).json
     assert not Path("quorumseal-release-key/release.key").exists()

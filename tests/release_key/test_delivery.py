@@ -11,20 +11,20 @@ from typing import Any
 
 import pytest
 
-from coordinator.publication.publisher import Publisher
-from coordinator.server.host import CoordinatorHost
+from coordinator.publication.bundle_writer import BundleWriter
+from coordinator.server.addon_host import CoordinatorHost
+from quorumseal.addon_api.release_exporters import ReleaseExporter
+from quorumseal.frozen import replace
 from quorumseal.kernel.policy import Action
 from quorumseal.kernel.statements import Request
-from quorumseal.seams.releases import ReleaseOutlet
-from quorumseal.value import replace
-from quorumseal_addons.release_key import delivery, questions, service
-from quorumseal_addons.release_key.machine import answer, begin_memory
-from quorumseal_addons.release_key.questions import Answer, MachineQuestion
-from tests.release_key.keeper import listing
-from tests.stage.documents import DAY, revoked_keys, sign, with_digest
-from tests.stage.keys import secret
-from tests.stage.office import POLICY, Office
-from tests.stage.served import Served, now, refusal_of
+from quorumseal_addons.release_key import delivery, service, signing_protocol
+from quorumseal_addons.release_key.signing_host import answer, begin_memory
+from quorumseal_addons.release_key.signing_protocol import SignRequest, SignResponse
+from tests.harness.documents import DAY, revoked_keys, sign, with_digest
+from tests.harness.grpc_org import GrpcOrg, now, refusal_of
+from tests.harness.in_memory_org import POLICY, InMemoryOrg
+from tests.harness.keys import secret
+from tests.release_key.harness import listing
 
 pytestmark = pytest.mark.slow
 WITHOUT_DAN = tuple(each for each in POLICY.signers if each.name != "dan")
@@ -33,17 +33,17 @@ WITHOUT_DAN = tuple(each for each in POLICY.signers if each.name != "dan")
 class Site:
     """The key's machine answers in this process."""
 
-    def __init__(self, served: Served, folder: Path) -> None:
+    def __init__(self, served: GrpcOrg, folder: Path) -> None:
         self.served, self.folder, self.key = served, folder, "release"
         self.publisher, self.settings = (
-            Publisher(served.writer, [folder / "web"]),
+            BundleWriter(served.writer, [folder / "web"]),
             folder / "coordinator.toml",
         )
         self.host = CoordinatorHost(served.writer, self.publisher, self.settings)
         self.settings.write_text('[release_key]\ncommand = ["sign"]\n')
-        begin_memory(folder, replace(Office().trust, root=served.state.root.digest))
+        begin_memory(folder, replace(InMemoryOrg().trust, root=served.state.root.digest))
 
-    def ask(self, _: Sequence[str], question: MachineQuestion) -> Answer:
+    def ask(self, _: Sequence[str], question: SignRequest) -> SignResponse:
         return answer(question, self.folder, secret(self.key), at=now())
 
     def change(self, **changes: Any) -> None:
@@ -58,7 +58,7 @@ class Site:
 
     def work(self) -> dict[str, bytes]:
         """Return what is published of widget 1.0 afterwards."""
-        ReleaseOutlet(
+        ReleaseExporter(
             self.host,
             "signatures",
             publish=lambda case: self.host.put_beside(
@@ -76,9 +76,9 @@ class Site:
 
 @pytest.fixture
 def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
-    monkeypatch.setattr("quorumseal.seams.releases.WAIT_SECONDS", 60)
-    monkeypatch.setattr("coordinator.publication.publisher.MAX_DELIVERY_WAIT_SECONDS", 0)
-    with Served(str(tmp_path / "log.sqlite")) as served:
+    monkeypatch.setattr("quorumseal.addon_api.release_exporters.WAIT_SECONDS", 60)
+    monkeypatch.setattr("coordinator.publication.bundle_writer.MAX_DELIVERY_WAIT_SECONDS", 0)
+    with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
         site = Site(served, tmp_path)
         monkeypatch.setattr(delivery, "ask", site.ask)
         site.change(release_keys=listing())
@@ -147,7 +147,9 @@ def test_a_status_that_is_too_old_is_renewed_and_the_wait_is_said(
 def test_nothing_is_published_of_an_answer_with_a_signature_missing_or_wrong(
     site: Site, monkeypatch: pytest.MonkeyPatch, cut: slice
 ) -> None:
-    monkeypatch.setattr(delivery, "ask", lambda *asked: Answer(signatures=site.ask(*asked).signatures[cut]))
+    monkeypatch.setattr(
+        delivery, "ask", lambda *asked: SignResponse(signatures=site.ask(*asked).signatures[cut])
+    )
     site.release()
     assert site.work() == {}
     assert "does not have the release key's signatures" in site.troubles
@@ -155,7 +157,7 @@ def test_nothing_is_published_of_an_answer_with_a_signature_missing_or_wrong(
 
 def test_the_command_is_that_of_the_product_or_the_usual_one_and_its_lack_is_said(site: Site) -> None:
     site.settings.write_text('[release_key]\ncommand = ["usual"]\ngadget = ["own"]\n')
-    found = [[*questions.read_command(site.settings, each)] for each in ("widget", "gadget")]
+    found = [[*signing_protocol.read_command(site.settings, each)] for each in ("widget", "gadget")]
     assert found == [["usual"], ["own"]]
     site.settings.write_text("")
     site.release()
@@ -187,9 +189,9 @@ def test_a_machine_that_hangs_floods_or_fails_is_only_a_trouble(
     monkeypatch: pytest.MonkeyPatch, script: str, says: str
 ) -> None:
     if "sleep" in script:
-        monkeypatch.setattr(questions, "MAX_SECONDS", 0.05)
+        monkeypatch.setattr(signing_protocol, "MAX_SECONDS", 0.05)
     refusal = refusal_of(
-        partial(questions.ask, ["sh", "-c", script], MachineQuestion(bundle=b"x", status=b"x"))
+        partial(signing_protocol.ask, ["sh", "-c", script], SignRequest(bundle=b"x", status=b"x"))
     )
     assert says in str(refusal)
     assert str(refusal).isprintable()

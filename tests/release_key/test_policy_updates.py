@@ -6,33 +6,33 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.kernel.roots import SignedPolicy
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.kernel.root_chain import SignedPolicy
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.strict_json.document import canonical_json
-from quorumseal.refusal import Refusal
 from quorumseal.rules.policies import load_policy
-from quorumseal.value import replace
-from quorumseal_addons.release_key.machine import MEMORY_NAME, adopt_policy
 from quorumseal_addons.release_key.policy_updates import Receipts, fetch_unconfirmed_keys, sign_receipt
-from tests.release_key.keeper import RULES, Keeper, listing
-from tests.stage.documents import signer
-from tests.stage.keys import key, secret
-from tests.stage.office import POLICY, ROOT, Office
-from tests.stage.served import refusal_of
+from quorumseal_addons.release_key.signing_host import MEMORY_NAME, adopt_policy
+from tests.harness.documents import signer
+from tests.harness.grpc_org import refusal_of
+from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg
+from tests.harness.keys import key, secret
+from tests.release_key.harness import RULES, ReleaseKeyHarness, listing
 
 ROOT_WITHOUT_FOUNDERS = replace(
     ROOT, signers=tuple(signer(name, "root") for name in ("carol", "dan", "rita"))
 )
 
 
-def signed_policy(office: Office) -> SignedPolicy:
+def signed_policy(office: InMemoryOrg) -> SignedPolicy:
     return load_policy(office.store, office.state.policy.digest).signed
 
 
 def test_after_a_new_root_the_former_root_members_can_no_longer_change_the_machines_policy(
     tmp_path: Path,
 ) -> None:
-    keeper, forgers = Keeper(tmp_path), Office(release_keys=listing(), rules=RULES)
+    keeper, forgers = ReleaseKeyHarness(tmp_path), InMemoryOrg(release_keys=listing(), rules=RULES)
     keeper.office.change("alice bob carol dan", ROOT_WITHOUT_FOUNDERS)
     assert adopt_policy(signed_policy(keeper.office), tmp_path) == keeper.office.state.policy
     memory = (tmp_path / MEMORY_NAME).read_bytes()
@@ -44,7 +44,7 @@ def test_after_a_new_root_the_former_root_members_can_no_longer_change_the_machi
 
 
 def test_the_machine_refuses_an_older_policy_and_one_without_the_roots_quorum(tmp_path: Path) -> None:
-    keeper = Keeper(tmp_path)
+    keeper = ReleaseKeyHarness(tmp_path)
     older = signed_policy(keeper.office)
     keeper.office.change()
     newer = signed_policy(keeper.office)
@@ -59,12 +59,12 @@ def answering(receipt: Envelope, *, is_sending: bool = False) -> Callable[[str, 
 
 
 def refusing(*_: object) -> bytes:
-    raise Refusal("add_on.unknown")
+    raise QuorumsealError("add_on.unknown")
 
 
 @pytest.mark.parametrize("answer", ["older policy", "another key", "sends forever", "garbage", "refusal"])
 def test_a_hostile_coordinator_cannot_claim_that_the_machine_has_the_policy(answer: str) -> None:
-    office = Office(release_keys=listing())
+    office = InMemoryOrg(release_keys=listing())
     older = sign_receipt(office.state.policy.digest, secret("release"))
     office.change()
     active = office.state.policy.digest

@@ -10,11 +10,11 @@ import pytest
 from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.status import StatusFile
 from quorumseal.proofs.strict_json.values import digest_of
-from tests.stage.desk import eventually
-from tests.stage.team import OPERATOR, Team
+from tests.harness.database_org import eventually
+from tests.harness.process_org import OPERATOR, ProcessOrg
 
 
-def set_up_release_key(team: Team) -> tuple[list[str], list[str]]:
+def set_up_release_key(team: ProcessOrg) -> tuple[list[str], list[str]]:
     """Follow the instructions of ``release-key create``, and return its two sets of consumer commands."""
     team.found(options="--publish-to web")
     team.give("keeper", team.machine("consumer") / "trust.json")
@@ -32,7 +32,7 @@ def set_up_release_key(team: Team) -> tuple[list[str], list[str]]:
 @pytest.mark.slow
 @pytest.mark.skipif(not shutil.which("gpgv"), reason="stock tools, for want of gpgv")
 def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_signatures(
-    team: Team,
+    team: ProcessOrg,
 ) -> None:
     checks, compare = set_up_release_key(team)
 
@@ -54,7 +54,7 @@ def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_
 
 @pytest.mark.slow
 def test_a_new_policy_reaches_the_machine_without_a_release_and_members_are_warned_until_it_has(
-    team: Team,
+    team: ProcessOrg,
 ) -> None:
     set_up_release_key(team)
     folder = team.machine("keeper") / "quorumseal-release-key"

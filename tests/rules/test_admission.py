@@ -5,18 +5,18 @@ from typing import Any
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Statement
 from quorumseal.rules import admission
 from quorumseal.rules.admission import admit
-from quorumseal.rules.cases import Ending
+from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.notes import Evidence, RequestNotes
-from quorumseal.value import replace
-from tests.kernel.answers import FOREIGN, MALFORMED, OK, SKEW, TICK, answer
-from tests.rules.attempts import approves, asks, attempt, office_releasing, rejects, sends
-from tests.stage.documents import DAY, MINUTE, START, approval, names, need, rejection, sign, subject
-from tests.stage.keys import key
-from tests.stage.office import ROLES, Office
-from tests.stage.table import for_each_row
+from tests.harness.documents import DAY, MINUTE, START, approval, names, need, rejection, sign, subject
+from tests.harness.in_memory_org import ROLES, InMemoryOrg
+from tests.harness.keys import key
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import FOREIGN, MALFORMED, OK, SKEW, TICK, answer
+from tests.rules.submission_helpers import approves, asks, attempt, office_releasing, rejects, sends
 
 SCAN = Evidence(name="scan.json", attachment=FOREIGN)
 TWO_AND_A_SCAN = (need("engineering", 2), need("security", 1, "scan"))
@@ -60,7 +60,7 @@ def files(count: int) -> dict[str, Any]:
 def test_a_request_is_taken_only_if_it_can_lead_somewhere(
     by: str, changes: dict[str, Any], expected: str
 ) -> None:
-    assert asks(Office(), by, **changes) == expected
+    assert asks(InMemoryOrg(), by, **changes) == expected
 
 
 @for_each_row(
@@ -77,11 +77,11 @@ def test_who_may_ask_follows_from_the_rule(rule: dict[str, Any], by: str, expect
 
 def test_a_request_leaves_room_for_an_approval_in_each_seat(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admission, "MAX_QUORUM_BYTES", 20_000)
-    assert (asks(Office(), **files(5)), asks(Office(), **files(15))) == (OK, "request.too_large")
+    assert (asks(InMemoryOrg(), **files(5)), asks(InMemoryOrg(), **files(15))) == (OK, "request.too_large")
 
 
 def test_a_draft_is_judged_as_it_will_be_once_signed() -> None:
-    office = Office()
+    office = InMemoryOrg()
 
     def foresee(draft: Statement, by: str = "rita") -> str:
         return answer(admit, draft, key(by), office.state, office.store, at=office.now)
@@ -96,7 +96,7 @@ def test_a_draft_is_judged_as_it_will_be_once_signed() -> None:
 
 
 def test_a_decision_that_stands_in_its_ceremony_is_not_admitted_again() -> None:
-    office = Office()
+    office = InMemoryOrg()
     said = office.submit(approval("alice", office.ask(), office.now, ROLES))
     assert (
         answer(admit, said, key("alice"), office.state, office.store, at=office.now) == "statement.repeated"
@@ -104,14 +104,14 @@ def test_a_decision_that_stands_in_its_ceremony_is_not_admitted_again() -> None:
 
 
 def test_a_request_under_an_earlier_policy_must_be_signed_again() -> None:
-    office = Office()
+    office = InMemoryOrg()
     draft = office.draft()
     office.change()
     assert sends(office, sign(draft, "rita"), key("rita")) == "statement.policy"
 
 
 def test_an_expired_policy_releases_nothing_and_still_revokes() -> None:
-    office = Office(expires=START + DAY)
+    office = InMemoryOrg(expires=START + DAY)
     office.release()
     office.wait(DAY)
     assert asks(office, version="2.0") == "policy.expired"
@@ -119,7 +119,7 @@ def test_an_expired_policy_releases_nothing_and_still_revokes() -> None:
 
 
 def test_a_requester_replaces_their_own_request_and_nobody_elses() -> None:
-    office = Office()
+    office = InMemoryOrg()
     first = office.ask()
     assert asks(office, expires=START + 5 * DAY) == "request.open_exists"
     assert asks(office, "bob", **notes(supersedes=first.digest)) == "request.supersedes"
@@ -130,12 +130,12 @@ def test_a_requester_replaces_their_own_request_and_nobody_elses() -> None:
         None,
     )
     assert asks(office, **notes(supersedes=first.digest)) == OK
-    assert office.case(first).ending is Ending.SUPERSEDED
+    assert office.case(first).ending is EndReason.SUPERSEDED
 
 
 def test_one_key_has_few_open_requests_and_uses_up_nobody_elses(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admission, "MAX_OPEN_REQUESTS_PER_KEY", 2)
-    office = Office()
+    office = InMemoryOrg()
     office.release()
     assert [asks(office, "dan", version=each) for each in "234"] == [OK, OK, "request.too_many"]
     assert [
@@ -147,7 +147,7 @@ def test_one_key_has_few_open_requests_and_uses_up_nobody_elses(monkeypatch: pyt
 
 def test_asking_and_cancelling_does_not_fill_the_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admission, "MAX_FAILURES_PER_DAY", 2)
-    office = Office()
+    office = InMemoryOrg()
     for _ in range(2):
         office.reject(office.ask(), "rita")
     assert (asks(office, version="2"), asks(office, "bob", version="2")) == ("request.too_often", OK)
@@ -157,7 +157,7 @@ def test_asking_and_cancelling_does_not_fill_the_disk(monkeypatch: pytest.Monkey
 
 def test_releases_wait_while_too_many_lack_a_witness(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admission, "MAX_UNWITNESSED_COMMITS", 1)
-    office = Office()
+    office = InMemoryOrg()
     office.release(witness="")
     assert (asks(office, version="2"), asks(office, action="hold")) == ("request.no_witness", OK)
     office.look()
@@ -188,7 +188,7 @@ def test_a_waived_check_is_not_needed() -> None:
 
 
 def test_a_second_approval_must_add_something() -> None:
-    office = Office()
+    office = InMemoryOrg()
     asked = office.ask()
     answers = []
     for by in ("bob/phone", "bob/phone", "alice", "alice", "bob", "bob", "bob/phone"):
@@ -201,7 +201,7 @@ def test_spare_approvals_do_not_crowd_out_a_needed_one_or_a_rejection(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(admission, "MAX_SPARE_DECISIONS", 1)
-    office = Office()
+    office = InMemoryOrg()
     asked = office.approve(office.ask(), "alice")
     assert [
         approves(office, asked, "bob"),
@@ -211,7 +211,7 @@ def test_spare_approvals_do_not_crowd_out_a_needed_one_or_a_rejection(
 
 
 def test_no_approval_counts_from_the_deadline_on_even_before_the_abort() -> None:
-    office = Office()
+    office = InMemoryOrg()
     asked = office.ask()
     office.now += 3 * DAY - TICK
     assert approves(office, asked, "alice") == OK
@@ -222,7 +222,7 @@ def test_no_approval_counts_from_the_deadline_on_even_before_the_abort() -> None
 
 
 def test_a_rejection_is_final_and_only_a_veto_may_follow_it() -> None:
-    office = Office()
+    office = InMemoryOrg()
     asked = office.reject(office.ask(), "carol", "")
     assert (approves(office, asked, "carol"), rejects(office, asked, "carol", "managers")) == (
         "decision.final",
@@ -232,12 +232,12 @@ def test_a_rejection_is_final_and_only_a_veto_may_follow_it() -> None:
 
 
 def test_a_wrong_clock_stops_no_veto() -> None:
-    office = Office()
+    office = InMemoryOrg()
     assert attempt(office, office.submit, rejection("carol", office.ask(), START + DAY, ROLES)) == OK
 
 
 def test_a_passkey_vetoes_a_break_glass_and_never_approves_one() -> None:
-    office = Office()
+    office = InMemoryOrg()
     asked = office.ask(action="break-glass")
     assert (approves(office, asked, "bob/phone"), rejects(office, asked, "bob/phone")) == (
         "statement.passkey",
@@ -246,6 +246,6 @@ def test_a_passkey_vetoes_a_break_glass_and_never_approves_one() -> None:
 
 
 def test_a_statement_in_anothers_name_is_refused() -> None:
-    office = Office()
+    office = InMemoryOrg()
     assert attempt(office, office.submit, sign(office.draft("alice"), "rita")) == "statement.signature"
     assert approves(office, office.draft(), "alice") == "ceremony.unknown"

@@ -3,22 +3,22 @@
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.statements import Rejection, Statement
 from quorumseal.rules.attachments import Attachment, check_attachments
 from quorumseal.rules.notes import (
-    Block,
     DecisionNotes,
     Evidence,
+    KeyBlock,
     Reminder,
     Report,
     RequestNotes,
     attachments_of,
 )
-from quorumseal.value import replace
-from tests.kernel.answers import FOREIGN, OK, answer
-from tests.stage.documents import START, request
-from tests.stage.office import POLICY
-from tests.stage.table import for_each_row
+from tests.harness.documents import START, request
+from tests.harness.in_memory_org import POLICY
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import FOREIGN, OK, answer
 
 
 def attached(size: int) -> Attachment:
@@ -44,7 +44,7 @@ def test_each_kind_of_statement_names_its_attachments() -> None:
         replace(no, notes=DecisionNotes(findings=FOREIGN).to_json()),
         replace(no, notes=DecisionNotes(reason=FOREIGN).to_json()),
         Report(signer="bob", signed_at=START, request="", text=FOREIGN),
-        Block(signer="bob", signed_at=START, policy="", owner="bob", keys=frozenset(), reason=FOREIGN),
+        KeyBlock(signer="bob", signed_at=START, policy="", owner="bob", keys=frozenset(), reason=FOREIGN),
     ]
     silent = [no, replace(no, notes={"reason": 1}), Reminder(signer="bob", signed_at=START, request=FOREIGN)]
     assert [attachments_of(each) for each in (*naming, *silent)] == [{FOREIGN}] * 4 + [set()] * 3

@@ -5,9 +5,9 @@ from datetime import UTC, datetime
 from typing import Any
 from zoneinfo import ZoneInfo
 
-from quorumseal.rules.calendar import Calendar, add_span, read_span, write_span
-from tests.kernel.answers import MALFORMED, OK, answer, reread
-from tests.stage.table import for_each_row
+from quorumseal.rules.calendar import BusinessCalendar, add_span, read_span, write_span
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import MALFORMED, OK, answer, reread
 
 BERLIN = ZoneInfo("Europe/Berlin")
 
@@ -41,13 +41,13 @@ def test_any_other_span_is_refused(text: str) -> None:
 )
 def test_working_time_passes_only_while_people_work(start: str, span: str, end: str) -> None:
     starts, ends = (datetime.fromisoformat(each).replace(tzinfo=BERLIN) for each in (start, end))
-    assert add_span(starts, read_span(span), Calendar(holidays=("2027-01-06",)), BERLIN) == ends
+    assert add_span(starts, read_span(span), BusinessCalendar(holidays=("2027-01-06",)), BERLIN) == ends
 
 
 @for_each_row("span", ["300bd", "9999bh"])
 def test_working_time_is_looked_for_during_one_year(span: str) -> None:
     start = datetime(2027, 1, 4, tzinfo=UTC)
-    assert answer(add_span, start, read_span(span), Calendar(), UTC) == "request.working_time"
+    assert answer(add_span, start, read_span(span), BusinessCalendar(), UTC) == "request.working_time"
 
 
 @for_each_row(
@@ -64,4 +64,4 @@ def test_working_time_is_looked_for_during_one_year(span: str) -> None:
     ],
 )
 def test_a_calendar_has_working_time(changes: dict[str, Any], expected: str) -> None:
-    assert answer(reread, Calendar(**changes)) == expected
+    assert answer(reread, BusinessCalendar(**changes)) == expected

@@ -1,13 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """Extensions, reminders and reports."""
 
-from quorumseal.rules.cases import Ending
+from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.notes import Extension, Reminder, Report
-from tests.kernel.answers import FOREIGN, OK, TICK
-from tests.rules.attempts import declares
-from tests.stage.documents import DAY, HOUR, MINUTE
-from tests.stage.office import Office
-from tests.stage.table import for_each_row
+from tests.harness.documents import DAY, HOUR, MINUTE
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import FOREIGN, OK, TICK
+from tests.rules.submission_helpers import declares
 
 
 @for_each_row(
@@ -22,7 +22,7 @@ from tests.stage.table import for_each_row
     ],
 )
 def test_the_requester_extends_a_few_times_up_to_the_expiry(by: str, days: list[int], expected: str) -> None:
-    office = Office()
+    office = InMemoryOrg()
     asked = office.ask("ci", on_behalf_of="rita")
     answers = [
         declares(office, Extension, by, request=asked.digest, deadline=office.now + each * DAY)
@@ -32,7 +32,7 @@ def test_the_requester_extends_a_few_times_up_to_the_expiry(by: str, days: list[
 
 
 def test_an_extension_moves_the_end_and_revives_nothing() -> None:
-    office = Office()
+    office = InMemoryOrg()
     asked = office.ask()
     office.declare(Extension, "rita", request=asked.digest, deadline=office.now + 4 * DAY)
     office.wait(4 * DAY - TICK)
@@ -43,11 +43,11 @@ def test_an_extension_moves_the_end_and_revives_nothing() -> None:
         == "ceremony.expired"
     )
     office.wait(TICK)
-    assert office.case(asked).ending is Ending.EXPIRED
+    assert office.case(asked).ending is EndReason.EXPIRED
 
 
 def test_reminders_are_an_hour_apart_and_nobody_uses_up_anothers() -> None:
-    office = Office()
+    office = InMemoryOrg()
     asked = office.ask()
     for _ in range(10):
         assert declares(office, Reminder, "bob", request=asked.digest) == OK
@@ -60,7 +60,7 @@ def test_reminders_are_an_hour_apart_and_nobody_uses_up_anothers() -> None:
 
 
 def test_persons_report_on_a_break_glass_a_few_times_and_under_any_later_policy() -> None:
-    office = Office()
+    office = InMemoryOrg()
     plain, urgent = office.release(), office.release("2.0", "break-glass")
     office.change()
     answers = []

@@ -2,8 +2,8 @@
 """The names of a request's files."""
 
 from quorumseal.rules.file_names import check_names
-from tests.kernel.answers import OK, answer
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import OK, answer
 
 NAMES = {
     OK: ["widget-1.0+b~1.tar.gz", "Widget Setup (x64).exe", "docs/übersicht.pdf", "console", "x" * 255],

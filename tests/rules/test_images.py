@@ -4,8 +4,8 @@
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.rules.file_names import check_artifact_names
 from quorumseal.rules.images import files_in, images_in
-from tests.kernel.answers import answer
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import answer
 
 DIGEST = "sha256:" + "00" * 32
 

@@ -5,12 +5,14 @@ from typing import Any
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
 from quorumseal.proofs.signatures.dsse import sign_payload
-from quorumseal.rules.cases import Ending
-from quorumseal.rules.history import MemoryStore
+from quorumseal.rules.ceremony_state import EndReason
+from quorumseal.rules.log_store import MemoryStore
+from quorumseal.rules.policy_settings import AgentKey
 from quorumseal.rules.proposals import (
-    Enrolment,
+    Enrollment,
     awaited_signers,
     check_follows,
     merge_proposals,
@@ -18,15 +20,13 @@ from quorumseal.rules.proposals import (
     sign_proposal,
     signed_policy_of,
 )
-from quorumseal.rules.step import Step
-from quorumseal.rules.terms import AgentKey
-from quorumseal.value import replace
-from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer, reread
-from tests.rules.attempts import attempt
-from tests.stage.documents import START, need, revoked_keys, sign, signer
-from tests.stage.keys import key, key_ids, secret
-from tests.stage.office import POLICY, ROOT, TERMS, Office, founding, witnessed_log
-from tests.stage.table import for_each_row
+from quorumseal.rules.state_machine import CoordinatorStateMachine
+from tests.harness.documents import START, need, revoked_keys, sign, signer
+from tests.harness.in_memory_org import POLICY, ROOT, TERMS, InMemoryOrg, founding, witnessed_log
+from tests.harness.keys import key, key_ids, secret
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import FOREIGN, MALFORMED, OK, answer, reread
+from tests.rules.submission_helpers import attempt
 
 NEW_LOG = witnessed_log(origin="log.acme.example/2")
 
@@ -58,7 +58,7 @@ def agent(label: str) -> dict[str, Any]:
 )
 def test_all_keys_of_an_enrolment_sign_it(keys: str, by: str, expected: str) -> None:
     own, agents, voucher = keys.split()
-    enrolment = Enrolment(
+    enrolment = Enrollment(
         organisation="acme",
         name="erin",
         key=None if own == "-" else key(own),
@@ -127,12 +127,12 @@ def test_only_four_kibibytes_of_an_enrolment_are_read(size: int, expected: str) 
 def test_a_proposal_is_adopted_only_if_work_can_go_on_under_it(
     changes: dict[str, Any], expected: str
 ) -> None:
-    office = Office()
+    office = InMemoryOrg()
     assert attempt(office, office.change, **changes) == expected
 
 
 def test_a_founding_has_a_first_root_and_all_its_members_sign() -> None:
-    step = Step(None, MemoryStore(), at=START)
+    step = CoordinatorStateMachine(None, MemoryStore(), at=START)
     assert awaited_signers(founding(by="alice bob dan"), None) == ("carol",)
     assert answer(step.adopt, founding(by="alice bob")) == "proposal.unsigned"
     assert answer(step.adopt, replace(founding(), root_payload=None)) == "proposal.root"
@@ -141,7 +141,7 @@ def test_a_founding_has_a_first_root_and_all_its_members_sign() -> None:
 
 
 def test_the_old_root_signs_a_new_one_and_the_new_one_signs_the_policy() -> None:
-    office = Office()
+    office = InMemoryOrg()
     proposal = office.propose("", replace(ROOT, signers=(ROOT.signers[0], signer("dan", "root"))))
     for label, awaited in ("alice", ("bob", "carol", "dan")), ("dan", ("bob", "carol")), ("carol", ()):
         proposal = sign_proposal(proposal, secret(label), office.state)
@@ -151,7 +151,7 @@ def test_the_old_root_signs_a_new_one_and_the_new_one_signs_the_policy() -> None
 
 
 def test_nobody_spoils_or_pads_the_signatures_of_others() -> None:
-    office = Office()
+    office = InMemoryOrg()
     kept = office.propose("alice")
     false = sign(POLICY, "alice bob dan").signatures
     assert (
@@ -165,7 +165,7 @@ def test_nobody_spoils_or_pads_the_signatures_of_others() -> None:
 
 
 def test_a_blocked_key_still_counts_for_the_root() -> None:
-    office = Office()
+    office = InMemoryOrg()
     proposal = office.propose("alice carol")
     office.block("carol", "dan rita")
     assert awaited_signers(proposal, office.state) == ()
@@ -185,7 +185,7 @@ def test_a_blocked_key_cannot_complete_its_own_rotation_unless_the_policy_unbloc
     resolution: dict[str, Any], expected: str
 ) -> None:
     """Alice signed a rotation that a thief had proposed, and the stolen key was blocked afterward."""
-    office = Office()
+    office = InMemoryOrg()
     root = replace(ROOT, signers=tuple(signer(label, "root") for label in ("alice", "bob", "carol/2")))
     signers = tuple(signer("carol/2", "security") if old.name == "carol" else old for old in POLICY.signers)
     rotation = office.propose("alice carol carol/2", root, signers=signers, **resolution)
@@ -205,7 +205,7 @@ def test_a_blocked_key_cannot_complete_its_own_rotation_unless_the_policy_unbloc
 def test_a_blocked_key_cannot_help_another_signer_to_escape_a_block(
     dans_keys: str, revoked: str, expected: str
 ) -> None:
-    office = Office()
+    office = InMemoryOrg()
     signers = tuple(signer(dans_keys, "security") if old.name == "dan" else old for old in POLICY.signers)
     proposal = office.propose("alice carol", signers=signers, revoked_keys=revoked_keys(revoked))
     office.block("carol", "alice bob")
@@ -218,7 +218,7 @@ def test_a_root_that_requires_everyone_replaces_a_blocked_key_only_by_revoking_i
     revoked: str, expected: str
 ) -> None:
     unanimous = replace(ROOT, quorum=(need("root", 3),))
-    office = Office(unanimous)
+    office = InMemoryOrg(unanimous)
     office.block("carol", "alice bob")
     proposal = office.propose(
         "alice bob carol carol/2",
@@ -234,7 +234,7 @@ def test_a_root_that_requires_everyone_replaces_a_blocked_key_only_by_revoking_i
 
 
 def test_a_block_ends_only_with_a_policy_that_unblocks_the_key() -> None:
-    office = Office()
+    office = InMemoryOrg()
     office.block("carol", "dan rita")
     office.change()
     assert office.state.blocked == {key("carol").id, key("carol/witness").id}
@@ -243,13 +243,13 @@ def test_a_block_ends_only_with_a_policy_that_unblocks_the_key() -> None:
 
 
 def test_a_policy_cannot_unblock_a_key_before_it_is_blocked() -> None:
-    office = Office()
+    office = InMemoryOrg()
     notes = replace(TERMS, unblocks=frozenset({key("carol").id})).to_json()
     assert attempt(office, office.change, notes=notes) == "proposal.unblocks"
 
 
 def test_a_draft_may_be_older_than_the_last_release_and_not_than_the_last_policy() -> None:
-    office = Office()
+    office = InMemoryOrg()
     office.release()
     assert attempt(office, office.change, seen=FIRST_HEAD) == OK
     assert attempt(office, office.change, seen=FIRST_HEAD) == "proposal.seen"
@@ -269,7 +269,7 @@ def test_a_draft_may_be_older_than_the_last_release_and_not_than_the_last_policy
     ],
 )
 def test_a_new_log_inherits_each_revocation_and_all_since_the_last_policy(kept: slice, expected: str) -> None:
-    office = Office()
+    office = InMemoryOrg()
     office.release()
     office.release(action="revoke")
     office.change()
@@ -285,14 +285,14 @@ def test_a_new_log_inherits_each_revocation_and_all_since_the_last_policy(kept: 
 
 @pytest.mark.parametrize("changes", [{}, {"signers": POLICY.signers[:-1]}, {"log": NEW_LOG}])
 def test_a_signed_policy_is_adopted_at_once_and_ends_open_requests(changes: dict[str, Any]) -> None:
-    office = Office()
+    office = InMemoryOrg()
     asked = office.ask()
     assert attempt(office, office.change, **changes) == OK
-    assert office.case(asked).ending is Ending.VOID
+    assert office.case(asked).ending is EndReason.VOID
 
 
 def test_a_signed_policy_does_not_wait_for_a_witness_who_can_still_cosign_afterward() -> None:
-    office = Office()
+    office = InMemoryOrg()
     asked = office.release(witness="")
     assert attempt(office, office.change) == OK
     office.look("alice")

@@ -7,15 +7,17 @@ from typing import Any
 
 import pytest
 
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
 from quorumseal.kernel.entries import Entry, EntryType, heads_of, read_entry
-from quorumseal.kernel.ledger import Adoption
+from quorumseal.kernel.witness_state import PolicyEntryBody
 from quorumseal.proofs.strict_json.values import read_instant
-from quorumseal.refusal import Refusal
-from quorumseal.rules import labels
-from quorumseal.rules.cases import Ending, cases_of, load_case, newest_releases, resume_case
-from quorumseal.rules.history import MemoryStore
-from quorumseal.rules.notes import Block, Extension, Reminder, Unreadable
+from quorumseal.rules import index_keys
+from quorumseal.rules.ceremony_state import EndReason, cases_of, load_case, newest_releases, resume_case
+from quorumseal.rules.log_store import MemoryStore
+from quorumseal.rules.notes import Extension, KeyBlock, Reminder, Unreadable
 from quorumseal.rules.policies import all_logs, all_policies, load_policy
+from quorumseal.rules.policy_settings import agent_keys_of
 from quorumseal.rules.proposals import signed_policy_of
 from quorumseal.rules.state import (
     LogState,
@@ -25,16 +27,14 @@ from quorumseal.rules.state import (
     read_snapshot,
     write_snapshot,
 )
-from quorumseal.rules.step import has_arrived
-from quorumseal.rules.terms import agent_keys_of
-from quorumseal.value import replace
-from tests.kernel.answers import FOREIGN, MALFORMED, OK, answer
-from tests.rules.attempts import attempt
-from tests.stage.documents import DAY, HOUR, START, Governance, rejection, sign
-from tests.stage.keys import key
-from tests.stage.log import WrittenLog
-from tests.stage.office import POLICY, ROLES, ROOT, Office, witnessed_log
-from tests.stage.table import for_each_row
+from quorumseal.rules.state_machine import has_arrived
+from tests.harness.documents import DAY, HOUR, START, PolicyFixture, rejection, sign
+from tests.harness.in_memory_org import POLICY, ROLES, ROOT, InMemoryOrg, witnessed_log
+from tests.harness.keys import key
+from tests.harness.table_tests import for_each_row
+from tests.harness.unchecked_log import UncheckedLog
+from tests.kernel.results import FOREIGN, MALFORMED, OK, answer
+from tests.rules.submission_helpers import attempt
 
 LOGS = sorted((Path(__file__).parents[2] / "conformance" / "logs").iterdir())
 
@@ -59,7 +59,7 @@ def test_a_reader_that_restarts_after_each_entry_judges_as_the_kernels_witness(f
                 else begin(entry, store, pinned=told["root"], at=at),
                 store,
             )
-    except Refusal as refusal:
+    except QuorumsealError as refusal:
         found: dict[str, Any] = {"refused": {"index": len(store.entries), "code": refusal.code}}
     else:
         assert state is not None
@@ -69,8 +69,8 @@ def test_a_reader_that_restarts_after_each_entry_judges_as_the_kernels_witness(f
     assert found.items() <= told.items()
 
 
-def busy_office() -> Office:
-    office = Office(log=witnessed_log(threshold=2))
+def busy_office() -> InMemoryOrg:
+    office = InMemoryOrg(log=witnessed_log(threshold=2))
     office.release(witness="alice bob")
     office.change(root=replace(ROOT, signers=ROOT.signers[:2]))
     office.release(action="revoke", witness="alice bob")
@@ -116,34 +116,34 @@ def test_a_history_finds_releases_policies_and_logs() -> None:
 
 
 def test_no_stranger_passes_for_the_successor_of_a_pinned_root() -> None:
-    true = Office().state.root.digest
-    posing = WrittenLog(Governance.found(replace(ROOT, previous=true), POLICY, "alice bob"), START)
+    true = InMemoryOrg().state.root.digest
+    posing = UncheckedLog(PolicyFixture.found(replace(ROOT, previous=true), POLICY, "alice bob"), START)
     assert answer(begin, posing.entries[0], MemoryStore(), pinned=None, at=START) == "root.chain"
 
 
 def test_no_origin_is_used_twice() -> None:
-    office = Office()
+    office = InMemoryOrg()
     office.change(log=witnessed_log(origin="log.acme.example/2"))
     back = office.propose(log=witnessed_log())
-    body = Adoption(signed=signed_policy_of(back, office.state), inherited=()).to_json()
+    body = PolicyEntryBody(signed=signed_policy_of(back, office.state), inherited=()).to_json()
     entry = Entry(type=EntryType.POLICY, at=START, policy=back.policy.digest, body=body)
     assert attempt(office, advance, office.state, entry, office.store, at=START) == "log.origin"
     assert attempt(office, office.adopt, back) == "log.origin"
 
 
 def test_unreadable_terms_stop_no_witness() -> None:
-    first = WrittenLog(
-        Governance.found(ROOT, replace(POLICY, notes={"agents": 1}), "alice bob"), START
+    first = UncheckedLog(
+        PolicyFixture.found(ROOT, replace(POLICY, notes={"agents": 1}), "alice bob"), START
     ).entries[0]
     state = begin(first, MemoryStore(), pinned=None, at=START)
     assert (isinstance(state.terms, Unreadable), agent_keys_of(state.policy)) == (True, ())
 
 
 def test_a_note_that_is_unknown_forged_misplaced_or_against_the_rules_counts_for_nothing() -> None:
-    office = Office()
+    office = InMemoryOrg()
     other, asked = office.ask(version="2.0"), office.ask()
     longer = Extension(signer="rita", signed_at=START, request=asked.digest, deadline=asked.expires)
-    block = Block(
+    block = KeyBlock(
         signer="carol", signed_at=START, policy=asked.policy, owner="carol", keys=frozenset({key("carol").id})
     )
     before = office.state
@@ -165,11 +165,11 @@ def test_a_note_that_is_unknown_forged_misplaced_or_against_the_rules_counts_for
         office.force("note", envelope.to_json(), about)
         assert not has_arrived(envelope, office.store)
     assert replace(office.state, ledger=before.ledger) == before
-    assert len(office.store.find(labels.ceremony(asked.digest))) == 1
+    assert len(office.store.find(index_keys.ceremony(asked.digest))) == 1
 
 
 def test_a_declaration_counts_once_however_often_it_is_logged() -> None:
-    office = Office()
+    office = InMemoryOrg()
     asked = office.ask()
     reminder = sign(Reminder(signer="bob", signed_at=START, request=asked.digest), "bob")
     for _ in range(2):
@@ -180,14 +180,14 @@ def test_a_declaration_counts_once_however_often_it_is_logged() -> None:
 
 @for_each_row("body", [None, {"ending": "committed"}, {"ending": ["expired"]}])
 def test_an_abort_never_passes_for_a_commit(body: Any) -> None:
-    office = Office()
+    office = InMemoryOrg()
     asked = office.ask()
     office.force("abort", body, asked)
-    assert office.case(asked).ending is Ending.VOID
+    assert office.case(asked).ending is EndReason.VOID
 
 
 def test_a_vetoed_request_does_not_open_again() -> None:
-    office = Office()
+    office = InMemoryOrg()
     asked = office.reject(office.ask(), "carol")
     office.wait(DAY)
     assert attempt(office, office.force, "statement", sign(asked, "rita").to_json(), asked) == "log.ceremony"
@@ -196,7 +196,7 @@ def test_a_vetoed_request_does_not_open_again() -> None:
 
 
 def test_a_case_that_is_resumed_at_any_position_is_the_whole_one() -> None:
-    office = Office()
+    office = InMemoryOrg()
     asked = office.release()
     whole = load_case(office.store, asked.digest)
     for position in range(whole.chain[0].position + 1, office.state.size + 1):

@@ -1,17 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``people`` are those of ``tests.stage.office``; a test that is marked with ``policy`` changes theirs."""
+"""``people`` are those of ``tests.harness.in_memory_org``; a test that is marked with ``policy`` changes theirs."""
 
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.stage.agents import Laptops, open_laptops
-from tests.stage.people import People
+from tests.harness.agents import AgentFactory, open_laptops
+from tests.harness.cli_org import CliOrg
 
 
 @pytest.fixture
-def laptops(tmp_path: Path) -> Iterator[Laptops]:
+def laptops(tmp_path: Path) -> Iterator[AgentFactory]:
     with open_laptops(tmp_path) as opened:
         yield opened
 
@@ -22,7 +22,7 @@ def people(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
-) -> Iterator[People]:
+) -> Iterator[CliOrg]:
     mark = request.node.get_closest_marker("policy")
     with open_laptops(tmp_path, **(mark.kwargs if mark else {})) as laptops:
-        yield People(laptops, tmp_path / "work", monkeypatch, capsys)
+        yield CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)

@@ -7,17 +7,17 @@ from textwrap import dedent
 import pytest
 
 from quorumseal.record.findings import COLLEAGUE_WARNED, Finding
-from quorumseal.record.marks import Mark
+from quorumseal.record.severity import Severity
 from quorumseal.terminal import layout
+from quorumseal.terminal.formatting import count_text, names_text
 from quorumseal.terminal.record_screen import Viewer, draw_list, draw_next, draw_record, draw_review
 from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.summary_line import next_commands, verdict_line
 from quorumseal.terminal.times import duration_text
-from quorumseal.terminal.verdict_line import next_commands, verdict_line
-from quorumseal.terminal.words import count_text, names_text
-from tests.stage.documents import DAY, HOUR, need, revoked_keys, rule, signer
-from tests.stage.office import ASKERS, POLICY
-from tests.stage.records import BUILT, SCRIPT, CarefulOffice
-from tests.stage.table import for_each_row
+from tests.harness.documents import DAY, HOUR, need, revoked_keys, rule, signer
+from tests.harness.in_memory_org import ASKERS, POLICY
+from tests.harness.org_with_findings import BUILT, SCRIPT, OrgWithFindings
+from tests.harness.table_tests import for_each_row
 
 CAROL = Viewer(name="carol")
 
@@ -33,27 +33,29 @@ def drawn(draw: Callable[[Screen], object]) -> str:
     return stream.getvalue()
 
 
-def review(office: CarefulOffice, *found: Finding) -> str:
+def review(office: OrgWithFindings, *found: Finding) -> str:
     record = office.record()
     return drawn(lambda screen: draw_review(screen, record, CAROL, record.requests[-1].digest, found))
 
 
-def show(office: CarefulOffice) -> str:
+def show(office: OrgWithFindings) -> str:
     return drawn(lambda screen: draw_record(screen, office.record(), CAROL))
 
 
 def test_a_seat_whose_key_was_revoked_is_not_said_to_have_stayed_empty() -> None:
-    (office := CarefulOffice()).release(by="alice dan")
+    (office := OrgWithFindings()).release(by="alice dan")
     others = tuple(each for each in POLICY.signers if each.name != "dan")
     office.change(signers=others, revoked_keys=revoked_keys("dan"))
     assert "security     the key that approved it is revoked" in show(office)
 
 
 def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     asked = office.ask(notes=office.because("Faster start-up."))
     office.approve(asked, "alice", notes=office.found(SCRIPT, BUILT, why="Our helper"))
-    address = Finding(code="address", mark=Mark.WARNING, says="A new address", quotes=("https://x.example",))
+    address = Finding(
+        code="address", mark=Severity.WARNING, says="A new address", quotes=("https://x.example",)
+    )
     last = drawn(lambda screen: draw_next(screen, office.record(), CAROL))
     assert review(office, BUILT, address) + last == dedent("""\
         ○ widget 1.0 waits for you or dan; ends in 2 days
@@ -86,19 +88,21 @@ def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
 
 
 def test_whoever_warned_is_not_blamed_for_lacking_the_echo_of_their_own_warning() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
-    text = review(office, Finding(code=COLLEAGUE_WARNED, mark=Mark.ALARM, says="alice signed with warnings"))
+    text = review(
+        office, Finding(code=COLLEAGUE_WARNED, mark=Severity.ALARM, says="alice signed with warnings")
+    )
     assert ("✗ 1 warning." in text, "Ask why" in text) == (True, False)
 
 
 def test_there_is_no_all_clear() -> None:
-    (office := CarefulOffice()).ask()
+    (office := OrgWithFindings()).ask()
     assert review(office, BUILT).splitlines()[1] == "? No program judged what the code does."
 
 
 def test_the_review_of_a_revocation_says_so_first() -> None:
-    (office := CarefulOffice()).release()
+    (office := OrgWithFindings()).release()
     office.ask("rita", "revoke")
     text = review(office)
     assert text.startswith("○ The revocation of widget 1.0 waits for alice or bob, and for you or dan")
@@ -106,7 +110,7 @@ def test_the_review_of_a_revocation_says_so_first() -> None:
 
 
 def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     office.approve(office.approve(office.ask(), "alice", notes=office.found(SCRIPT)), "carol")
     office.look()
     assert show(office) == dedent("""\
@@ -145,8 +149,8 @@ def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
     ],
 )
 def test_a_members_words_stay_behind_a_fence_and_never_get_a_tick(text: str) -> None:
-    office = CarefulOffice()
-    lie = Finding(code="built", mark=Mark.PROVED, says=text, quotes=(text,) * 3)
+    office = OrgWithFindings()
+    lie = Finding(code="built", mark=Severity.PROVED, says=text, quotes=(text,) * 3)
     office.approve(office.ask(notes=office.because(text)), "alice", notes=office.found(lie, SCRIPT, why=text))
     for screen in (review(office), show(office)):
         lines = screen.splitlines()
@@ -157,8 +161,8 @@ def test_a_members_words_stay_behind_a_fence_and_never_get_a_tick(text: str) -> 
 
 
 def test_no_alarm_warning_or_doubt_is_folded_away_but_calm_findings_are() -> None:
-    office = CarefulOffice()
-    marks = (Mark.FACT, Mark.UNKNOWN, Mark.WARNING, Mark.ALARM)
+    office = OrgWithFindings()
+    marks = (Severity.FACT, Severity.UNKNOWN, Severity.WARNING, Severity.ALARM)
     found = [Finding(code="c", mark=mark, says=f"{mark}{number}") for mark in marks for number in range(10)]
     office.approve(office.ask(), "alice", notes=office.found(*found))
     text = show(office)
@@ -167,7 +171,7 @@ def test_no_alarm_warning_or_doubt_is_folded_away_but_calm_findings_are() -> Non
 
 
 def test_missing_findings_are_an_alarm_and_their_signer_gets_no_tick() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     office.release()
     office.attachments.clear()
     text = show(office)
@@ -178,22 +182,22 @@ def test_missing_findings_are_an_alarm_and_their_signer_gets_no_tick() -> None:
 @for_each_row(
     "actions, days, mark, words",
     [
-        ("release", 0, Mark.PROVED, "is published"),
-        ("release revoke", 0, Mark.ALARM, "is revoked"),
-        ("release hold", 0, Mark.ALARM, "is held until 7 Jan 2027, 09:02 UTC"),
+        ("release", 0, Severity.PROVED, "is published"),
+        ("release revoke", 0, Severity.ALARM, "is revoked"),
+        ("release hold", 0, Severity.ALARM, "is held until 7 Jan 2027, 09:02 UTC"),
         (
             "break-glass",
             0,
-            Mark.WARNING,
+            Severity.WARNING,
             "is published by break-glass, and counts only until 7 Jan 2027, 09:01 UTC",
         ),
-        ("break-glass", 3, Mark.ALARM, "has lapsed: its break-glass ended, and nothing ratified it"),
+        ("break-glass", 3, Severity.ALARM, "has lapsed: its break-glass ended, and nothing ratified it"),
     ],
 )
 def test_the_first_line_says_published_only_while_that_is_true(
-    actions: str, days: int, mark: Mark, words: str
+    actions: str, days: int, mark: Severity, words: str
 ) -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     for action in actions.split():
         office.release(action=action)
     office.wait(days * DAY)
@@ -205,7 +209,7 @@ def test_each_viewer_is_told_only_commands_of_their_own() -> None:
         found = next_commands(office.record(version), Viewer(name=name, options=" --home h"))
         return [command.removeprefix("quorumseal ").replace(f" widget@{version}", "") for _, command in found]
 
-    office = CarefulOffice()
+    office = OrgWithFindings()
     first = office.ask()
     office.wait(HOUR)
     assert [told(each) for each in ("carol", "rita", None)] == [
@@ -223,7 +227,7 @@ def test_each_viewer_is_told_only_commands_of_their_own() -> None:
 
 
 def test_a_list_has_a_row_for_each_release_and_for_what_else_is_open() -> None:
-    office = CarefulOffice()
+    office = OrgWithFindings()
     office.release()
     office.approve(office.ask("rita", "hold"), "alice")
     office.approve(office.ask(version="10.0"), "alice", notes=office.found(SCRIPT))
@@ -246,15 +250,15 @@ def test_counts_names_and_durations_are_said_as_people_say_them() -> None:
 
 
 def test_people_of_different_roles_are_not_listed_as_if_any_two_would_do() -> None:
-    (office := CarefulOffice()).ask()
+    (office := OrgWithFindings()).ask()
     line = verdict_line(office.record(), CAROL)[1]
     assert line == "widget 1.0 waits for alice or bob, and for you or dan; ends in 3 days"
-    office = CarefulOffice(signers=(*POLICY.signers, signer("erin", "security")))
+    office = OrgWithFindings(signers=(*POLICY.signers, signer("erin", "security")))
     office.ask()
     assert "waits for engineering and security (you can approve);" in verdict_line(office.record(), CAROL)[1]
 
 
 def test_a_phone_is_not_said_to_have_found_what_it_was_shown() -> None:
-    office = CarefulOffice(rules=(rule("release", (need("engineering", 2), need("security")), ASKERS),))
+    office = OrgWithFindings(rules=(rule("release", (need("engineering", 2), need("security")), ASKERS),))
     office.approve(office.ask(), "alice carol bob/phone", notes=office.found(SCRIPT))
     assert "Found by you and alice\n" in show(office)

@@ -8,12 +8,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.layout import PLAIN_WIDTH, Look, align, columns, look_of, wrap
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.layout import PLAIN_WIDTH, OutputStyle, align, columns, look_of, wrap
 from quorumseal.terminal.screen import Screen
 from quorumseal.terminal.times import distance_text, time_text
-from tests.stage.documents import DAY, HOUR, MINUTE, START
-from tests.stage.table import for_each_row
+from tests.harness.documents import DAY, HOUR, MINUTE, START
+from tests.harness.table_tests import for_each_row
 
 HOSTILE = [
     "\x1b[2J\x9b31m",
@@ -34,7 +34,7 @@ class Terminal(io.StringIO):
 @given(TEXTS, TEXTS)
 def test_no_text_begins_a_line_moves_the_cursor_or_overflows(one: str, other: str) -> None:
     screen = Screen(out := io.StringIO())
-    screen.say(Mark.ALARM, one)
+    screen.say(Severity.ALARM, one)
     screen.add(other)
     screen.facts([(one, other), ("label", one)])
     first, *rest = lines = out.getvalue().split("\n")[:-1]
@@ -59,14 +59,14 @@ def test_a_value_goes_below_its_label_to_keep_a_digest_whole() -> None:
 @pytest.mark.parametrize(
     ("stream", "environment", "look"),
     [
-        (Terminal(), {"COLUMNS": "80"}, Look(width=79, colour=True)),
-        (Terminal(), {"COLUMNS": "3", "NO_COLOR": "1"}, Look(width=20)),
-        (Terminal(), {"TERM": "dumb"}, Look()),
-        (io.StringIO(), {"COLUMNS": "80"}, Look()),
+        (Terminal(), {"COLUMNS": "80"}, OutputStyle(width=79, colour=True)),
+        (Terminal(), {"COLUMNS": "3", "NO_COLOR": "1"}, OutputStyle(width=20)),
+        (Terminal(), {"TERM": "dumb"}, OutputStyle()),
+        (io.StringIO(), {"COLUMNS": "80"}, OutputStyle()),
     ],
 )
 def test_only_a_terminal_has_a_width_and_colours(
-    stream: io.StringIO, environment: dict[str, str], look: Look
+    stream: io.StringIO, environment: dict[str, str], look: OutputStyle
 ) -> None:
     assert look_of(stream, environment) == look
 

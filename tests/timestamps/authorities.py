@@ -16,9 +16,9 @@ from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-from quorumseal.value import Value, field
+from quorumseal.frozen import Frozen, field
 from quorumseal_addons.timestamps import der
-from tests.stage.web import QuietHandler, http_server
+from tests.harness.web import QuietHandler, http_server
 
 openssl_needed = pytest.mark.skipif(
     shutil.which("openssl") is None, reason="not compared with openssl, for want of it"
@@ -43,7 +43,7 @@ ess_cert_id_alg = sha256
 """
 
 
-class Certified(Value, kw_only=False):
+class KeyAndCertificate(Frozen, kw_only=False):
     """A key with its certificate, in files that openssl reads."""
 
     certificate: x509.Certificate
@@ -55,14 +55,14 @@ class Certified(Value, kw_only=False):
 def certify(
     folder: Path,
     name: str,
-    issuer: Certified | None = None,
+    issuer: KeyAndCertificate | None = None,
     *,
     timestamps: bool | None = True,
     critical: bool = True,
     also: Sequence[x509.ObjectIdentifier] = (),
     since: datetime = _EPOCH,
     until: datetime = _END,
-) -> Certified:
+) -> KeyAndCertificate:
     """Make a key and its certificate: of an authority of its own, or issued by another."""
     key = ec.generate_private_key(ec.SECP256R1())
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
@@ -82,7 +82,7 @@ def certify(
         usages = [ExtendedKeyUsageOID.TIME_STAMPING, *also]
         builder = builder.add_extension(x509.ExtendedKeyUsage(usages), critical=critical)
     certificate = builder.sign(issuer.key if issuer else key, SHA256())
-    made = Certified(certificate, key, folder / f"{name}.pem", folder / f"{name}.key")
+    made = KeyAndCertificate(certificate, key, folder / f"{name}.pem", folder / f"{name}.key")
     made.pem.write_bytes(certificate.public_bytes(Encoding.PEM))
     made.secret.write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
     return made
@@ -145,7 +145,7 @@ class RealAuthority:
             yield f"{address}/tsa"
 
 
-class LyingAuthority:
+class FakeAuthority:
     """Signs whatever it is told to, by ``openssl cms``; for times of one's choice, and for bad tokens."""
 
     def __init__(self, folder: Path) -> None:
@@ -157,7 +157,7 @@ class LyingAuthority:
         """Return a token that says that the bytes existed at an instant."""
         return self.sign(tst_info(message, at, accuracy=accuracy))
 
-    def sign(self, info: bytes, *extra: str | Path, signer: Certified | None = None) -> bytes:
+    def sign(self, info: bytes, *extra: str | Path, signer: KeyAndCertificate | None = None) -> bytes:
         """Wrap and sign what a token says."""
         by = signer or self.signer
         return openssl(

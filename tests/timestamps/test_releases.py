@@ -12,22 +12,22 @@ import pytest
 
 import quorumseal
 import quorumseal_addons.timestamps
-from coordinator.publication.publisher import Publisher
-from coordinator.server.host import CoordinatorHost
-from quorumseal.cli.http_client import read_http_address
-from quorumseal.cli.refusals import ExplainedError
+from coordinator.publication.bundle_writer import BundleWriter
+from coordinator.server.addon_host import CoordinatorHost
+from quorumseal.addon_api.host import start_services
+from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import read_file
 from quorumseal.kernel.verifier import Bundle
-from quorumseal.rules.cases import load_case
-from quorumseal.seams.host import start_services
+from quorumseal.rules.ceremony_state import load_case
+from quorumseal.system.http_client import read_http_address
 from quorumseal_addons.timestamps import der
-from quorumseal_addons.timestamps.delivery import Authority, make_files
-from quorumseal_addons.timestamps.tokens import write_question
-from tests.stage.desk import eventually
-from tests.stage.documents import ARTIFACT
-from tests.stage.downloads import Downloads
-from tests.stage.served import Served
-from tests.timestamps.authorities import LyingAuthority, RealAuthority, openssl, openssl_needed
+from quorumseal_addons.timestamps.delivery import TimestampAuthority, make_files
+from quorumseal_addons.timestamps.rfc3161 import write_question
+from tests.harness.consumer_dir import ConsumerDir
+from tests.harness.database_org import eventually
+from tests.harness.documents import ARTIFACT
+from tests.harness.grpc_org import GrpcOrg
+from tests.timestamps.authorities import FakeAuthority, RealAuthority, openssl, openssl_needed
 
 pytestmark = openssl_needed
 ANSWER = "widget@1.0.timestamps/commit.tsr"
@@ -39,8 +39,8 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
     real.status, web = 503, tmp_path / "web"
     with (
         real.serving() as url,
-        Served(str(tmp_path / "log.sqlite")) as served,
-        closing(Publisher(served.writer, [web])) as publisher,
+        GrpcOrg(str(tmp_path / "log.sqlite")) as served,
+        closing(BundleWriter(served.writer, [web])) as publisher,
     ):
         settings.write_text(f'[timestamps]\nurl = "{url}"\nroot = "root.pem"')
         publisher.start()
@@ -58,7 +58,9 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
         service.join()
         with host.log() as (_, history):
             case = load_case(history, asked.digest)
-        again = make_files(host, Authority(address=read_http_address(url), root=real.root.certificate), case)
+        again = make_files(
+            host, TimestampAuthority(address=read_http_address(url), root=real.root.certificate), case
+        )
     assert again["commit.tsr"] == (web / ANSWER).read_bytes()
     commit = (web / ANSWER).with_name("commit.json")
     assert commit.read_bytes() == read_file(published.bundle, Bundle).entries[-1].data
@@ -68,8 +70,8 @@ def test_no_bundle_waits_for_the_authority_and_openssl_verifies_what_comes_later
 def test_an_old_answer_is_not_taken_for_the_one_to_this_question(tmp_path: Path) -> None:
     real = RealAuthority(tmp_path)
     real.lie = real.answer(write_question(b"commit", 1))
-    with real.serving() as url, pytest.raises(ExplainedError, match="another question"):
-        Authority(address=read_http_address(url), root=real.root.certificate).fetch_answer(b"commit")
+    with real.serving() as url, pytest.raises(UserFacingError, match="another question"):
+        TimestampAuthority(address=read_http_address(url), root=real.root.certificate).fetch_answer(b"commit")
 
 
 @pytest.mark.slow
@@ -77,13 +79,13 @@ def test_a_consumer_who_demands_a_timestamp_takes_only_one_of_this_commit_by_the
     tmp_path: Path,
 ) -> None:
     (tmp_path / "other").mkdir()
-    here, clock, other = Downloads(tmp_path), LyingAuthority(tmp_path), LyingAuthority(tmp_path / "other")
+    here, clock, other = ConsumerDir(tmp_path), FakeAuthority(tmp_path), FakeAuthority(tmp_path / "other")
     commit, demand = read_file(here.bundle, Bundle).entries[-1], f"--require-timestamp {clock.root.pem.name}"
     here.put("list.json", json.dumps({"artifacts": [{"type": "file", "path": ARTIFACT}]}).encode())
     assert here.answer(f"{ARTIFACT} {demand}") == (3, "timestamp.missing")
     assert here.answer(f"--manifest list.json {demand}") == (3, "timestamp.missing")
     assert here.answer(f"{ARTIFACT} --require-timestamp ''")[0] == 2
-    with pytest.raises(quorumseal.Refusal, match="no timestamp"):
+    with pytest.raises(quorumseal.QuorumsealError, match="no timestamp"):
         quorumseal.verify(
             tmp_path / ARTIFACT,
             trust=tmp_path / "trust.json",
@@ -104,9 +106,9 @@ def test_a_consumer_who_demands_a_timestamp_takes_only_one_of_this_commit_by_the
 
 
 def test_without_library_or_add_on_the_demand_fails(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    here, line = Downloads(tmp_path), f"{ARTIFACT} --require-timestamp root.pem"
+    here, line = ConsumerDir(tmp_path), f"{ARTIFACT} --require-timestamp root.pem"
     monkeypatch.delattr(quorumseal_addons.timestamps, "tokens")
-    monkeypatch.setitem(sys.modules, "quorumseal_addons.timestamps.tokens", None)
+    monkeypatch.setitem(sys.modules, "quorumseal_addons.timestamps.rfc3161", None)
     assert here.answer(line) == (2, "usage.install")
-    monkeypatch.setattr("quorumseal.cli.table.PARTS", {})
+    monkeypatch.setattr("quorumseal.cli.command_table.PARTS", {})
     assert here.answer(line) == (2, "usage.install")

@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 import pytest
 
-from quorumseal.value import replace
+from quorumseal.frozen import replace
 from quorumseal.wire.invitations import Invitation, certificate_fingerprint, read_invitation
-from tests.stage.served import TLS, refusal_of
+from tests.harness.grpc_org import TLS, refusal_of
 
 SECRET = "AAECAwQFBgcICQoLDA0ODw"
 INVITATION = Invitation(name="alice", organisation="acme", address="a.example:7443", code=bytes(range(16)))

@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterable, Sequence
 from hashlib import sha256
 from typing import Final, NamedTuple, TypeAlias
 
-from quorumseal.refusal import ProofError
-from quorumseal.value import Value
+from quorumseal.errors import ProofError
+from quorumseal.frozen import Frozen
 
 HASH_SIZE: Final = 32
 
@@ -25,7 +25,7 @@ EMPTY_ROOT: Final = sha256(b"").digest()
 _NOT_INCLUDED: Final = "nothing proves that the log has this entry"
 
 
-class Coordinate(NamedTuple):
+class NodePosition(NamedTuple):
     """The place of a complete subtree's root: its height, and its number at that height."""
 
     level: int
@@ -82,7 +82,7 @@ def _are_hashes(*hashes: bytes) -> bool:
     return all(len(each) == HASH_SIZE for each in hashes)
 
 
-class Frontier(Value, kw_only=False):
+class Frontier(Frozen, kw_only=False):
     """The right edge of a growing tree, from which follow its root and the next nodes.
 
     It has the root of one complete subtree for each set bit of ``size``, the largest first.
@@ -129,13 +129,13 @@ def _fold_hashes(nodes: Iterable[bytes]) -> bytes:
     return right
 
 
-def frontier_nodes(size: int) -> list[Coordinate]:
+def frontier_nodes(size: int) -> list[NodePosition]:
     if size < 0:
         raise ValueError(f"no tree has {size} leaves")
     return _complete_subtrees(0, size)
 
 
-def inclusion_nodes(index: int, size: int) -> list[Coordinate]:
+def inclusion_nodes(index: int, size: int) -> list[NodePosition]:
     return [node for start, end in inclusion_path(index, size) for node in _complete_subtrees(start, end)]
 
 
@@ -165,12 +165,12 @@ def _split_range(start: int, end: int) -> int:
     return start + (1 << (end - start - 1).bit_length() - 1)
 
 
-def _complete_subtrees(start: int, end: int) -> list[Coordinate]:
+def _complete_subtrees(start: int, end: int) -> list[NodePosition]:
     """List the complete subtrees that cover a range, the largest first."""
-    nodes: list[Coordinate] = []
+    nodes: list[NodePosition] = []
     while start < end:
         level = (end - start).bit_length() - 1
-        nodes.append(Coordinate(level, start >> level))
+        nodes.append(NodePosition(level, start >> level))
         start += 1 << level
     return nodes
 

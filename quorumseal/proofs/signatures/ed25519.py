@@ -11,7 +11,7 @@ from typing import Final
 from nacl import bindings
 from nacl.exceptions import BadSignatureError as NotSignedError
 
-from quorumseal.refusal import BadSignatureError, InvalidKeyError
+from quorumseal.errors import BadSignatureError, InvalidKeyError
 
 SPKI_PREFIX: Final = bytes.fromhex("302a300506032b6570032100")  # RFC 8410, section 4
 SSH_PREFIX: Final = b"\0\0\0\x0bssh-ed25519\0\0\0\x20"  # RFC 8709, section 4

@@ -4,8 +4,8 @@
 import base64
 from typing import Annotated, Final, TypeAlias
 
+from quorumseal.errors import FormatError
 from quorumseal.proofs.strict_json.objects import text_format
-from quorumseal.refusal import FormatError
 
 _DER_INTEGER, _DER_SEQUENCE = 0x02, 0x30
 _MAX_NUMBER_BYTES: Final = 33

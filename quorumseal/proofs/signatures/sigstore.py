@@ -3,10 +3,10 @@
 
 from typing import Final
 
+from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.dsse import Envelope, Signature
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.document import write_json
-from quorumseal.value import replace
 
 BUNDLE: Final = "application/vnd.dev.sigstore.bundle.v0.3+json"
 

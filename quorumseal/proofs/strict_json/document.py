@@ -11,7 +11,7 @@ from collections.abc import Callable
 from itertools import accumulate
 from typing import Final, NoReturn, TypeAlias
 
-from quorumseal.refusal import FormatError, quoted
+from quorumseal.errors import FormatError, quoted
 
 JsonValue: TypeAlias = dict[str, "JsonValue"] | list["JsonValue"] | str | int | bool | None
 

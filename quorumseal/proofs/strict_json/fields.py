@@ -6,14 +6,14 @@ import re
 from enum import StrEnum
 from typing import Final, TypeVar
 
+from quorumseal.errors import FormatError, quoted
 from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue
-from quorumseal.refusal import FormatError, quoted
 
 _Choice = TypeVar("_Choice", bound=StrEnum)
 _PLAIN_NAME: Final = re.compile(r"[A-Za-z_$][A-Za-z0-9_$-]{0,63}")
 
 
-class Fields:
+class FieldReader:
     """The fields of one object.  Read each, then call ``require_all_read`` on the outermost object.
 
     Every refusal names the field's path, what was expected and what was found.
@@ -24,12 +24,12 @@ class Fields:
     def __init__(self, value: JsonValue, where: str = "document") -> None:
         if not isinstance(value, dict):
             raise _invalid_field(where, "an object", value)
-        self._parent: Fields | None = None
+        self._parent: FieldReader | None = None
         self._place = where
         self._index: int | None = None
         self._values = value
         self._read: set[str] = set()
-        self._children: list[Fields] = []
+        self._children: list[FieldReader] = []
 
     @property
     def where(self) -> str:
@@ -87,11 +87,11 @@ class Fields:
             raise self.invalid_field(name, "true or false")
         return value
 
-    def object(self, name: str) -> "Fields":
+    def object(self, name: str) -> "FieldReader":
         """Return the fields of an object; ``require_all_read`` checks them, too."""
         return self._child(self.value(name), name)
 
-    def objects(self, name: str) -> "list[Fields]":
+    def objects(self, name: str) -> "list[FieldReader]":
         return [self._child(item, name, index) for index, item in enumerate(self.values(name))]
 
     def texts(self, name: str) -> list[str]:
@@ -123,12 +123,12 @@ class Fields:
         """Return the error for a field that breaks a rule of the caller."""
         return _invalid_field(self.path(name), expected, self._values.get(name))
 
-    def _child(self, value: JsonValue, name: str, index: int | None = None) -> "Fields":
+    def _child(self, value: JsonValue, name: str, index: int | None = None) -> "FieldReader":
         if not isinstance(value, dict):
             raise _invalid_field(
                 self.path(name) + ("" if index is None else f"[{index}]"), "an object", value
             )
-        child = Fields(value, name)
+        child = FieldReader(value, name)
         child._parent, child._index = self, index
         self._children.append(child)
         return child

@@ -17,27 +17,27 @@ from itertools import pairwise
 from types import NoneType
 from typing import Annotated, Any, Final, Self, TypeAlias, TypeVar, get_args, get_origin
 
+from quorumseal.errors import FormatError
+from quorumseal.frozen import Frozen, instant_text
 from quorumseal.proofs.strict_json import values
 from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue
-from quorumseal.proofs.strict_json.fields import Fields
-from quorumseal.refusal import FormatError
-from quorumseal.value import Value, instant_text
+from quorumseal.proofs.strict_json.fields import FieldReader
 
 _MAX_SECONDS: Final = 366 * 86400
 
 
-class FieldFormat(Value, kw_only=False, eq=False):
+class FieldFormat(Frozen, kw_only=False, eq=False):
     """How a value is read from a field, and written to it."""
 
-    read: Callable[[Fields, str], Any]
+    read: Callable[[FieldReader, str], Any]
     write: Callable[[Any], JsonValue] = lambda value: value
-    read_all: Callable[[Fields, str], Iterable[Any]] | None = None
+    read_all: Callable[[FieldReader, str], Iterable[Any]] | None = None
     """How a list of such values is read; None where none is ever listed."""
     unit: str = ""
     """A suffix of the field's name."""
 
 
-class Between(Value, kw_only=False):
+class Bounds(Frozen, kw_only=False):
     """The bounds of a number, or of a list's length."""
 
     minimum: int
@@ -52,7 +52,7 @@ class Between(Value, kw_only=False):
 def text_format(parse: Callable[[str], Any], write: Callable[[Any], str] = str) -> FieldFormat:
     """Return the format of a text that ``parse`` checks.  Its refusals get the path of the field."""
 
-    def read(fields: Fields, name: str, listed: str | None = None) -> Any:
+    def read(fields: FieldReader, name: str, listed: str | None = None) -> Any:
         text = fields.text(name) if listed is None else listed
         try:
             return parse(text)
@@ -75,7 +75,7 @@ def hex_format(size: int) -> FieldFormat:
     return text_format(parse, bytes.hex)
 
 
-def _read_any_object(fields: Fields, name: str) -> dict[str, JsonValue]:
+def _read_any_object(fields: FieldReader, name: str) -> dict[str, JsonValue]:
     value = fields.value(name)
     if not isinstance(value, dict):
         raise fields.invalid_field(name, "an object")
@@ -100,7 +100,7 @@ Utf8: TypeAlias = Annotated[bytes, text_format(str.encode, bytes.decode)]
 AnyObject: TypeAlias = Annotated[dict[str, JsonValue], FieldFormat(_read_any_object)]
 
 
-class FieldSpec(Value, kw_only=False):
+class FieldSpec(Frozen, kw_only=False):
     """One field of an object."""
 
     attribute: str
@@ -111,11 +111,11 @@ class FieldSpec(Value, kw_only=False):
     inline: type["JsonObject"] | None
 
 
-class JsonObject(Value):
+class JsonObject(Frozen):
     """A value that is a JSON object."""
 
     @classmethod
-    def read(cls, fields: Fields, /, **elsewhere: Any) -> Self:
+    def read(cls, fields: FieldReader, /, **elsewhere: Any) -> Self:
         """Return the object; the caller then calls ``require_all_read`` on the outermost fields."""
         found = elsewhere
         for each in field_specs(cls):
@@ -169,14 +169,14 @@ def _format_of(kind: Any) -> FieldFormat:
     for mark in marks:
         if isinstance(mark, FieldFormat):
             return mark
-        if isinstance(mark, Between):
+        if isinstance(mark, Bounds):
             bounds = mark
     if kind in _FORMATS:
         return _FORMATS[kind]
     if kind is int:
-        return _integer_format(bounds or Between(0))
+        return _integer_format(bounds or Bounds(0))
     if kind is timedelta:
-        return _duration_format(bounds or Between(0, _MAX_SECONDS))
+        return _duration_format(bounds or Bounds(0, _MAX_SECONDS))
     origin, (first, *_) = get_origin(kind), (*get_args(kind), None)
     if origin is tuple:
         return _list_format(_format_of(first), bounds)
@@ -189,12 +189,12 @@ def _format_of(kind: Any) -> FieldFormat:
     return _object_format(kind)
 
 
-def _integer_format(bounds: Between) -> FieldFormat:
+def _integer_format(bounds: Bounds) -> FieldFormat:
     least, most = bounds.minimum, bounds.maximum
     return FieldFormat(lambda fields, name: fields.integer(name, at_least=least, at_most=most))
 
 
-def _duration_format(bounds: Between) -> FieldFormat:
+def _duration_format(bounds: Bounds) -> FieldFormat:
     number = _integer_format(bounds)
     return FieldFormat(
         lambda fields, name: timedelta(seconds=number.read(fields, name)),
@@ -203,11 +203,11 @@ def _duration_format(bounds: Between) -> FieldFormat:
     )
 
 
-def _list_format(each: FieldFormat, bounds: Between | None) -> FieldFormat:
+def _list_format(each: FieldFormat, bounds: Bounds | None) -> FieldFormat:
     read_all = each.read_all
     assert read_all is not None  # noqa: S101 - a mistake in a class of ours
 
-    def read(fields: Fields, name: str) -> tuple[Any, ...]:
+    def read(fields: FieldReader, name: str) -> tuple[Any, ...]:
         if bounds is not None and not bounds.minimum <= len(fields.values(name)) <= bounds.maximum:
             raise fields.invalid_field(name, f"{bounds} items")
         return tuple(read_all(fields, name))
@@ -215,10 +215,10 @@ def _list_format(each: FieldFormat, bounds: Between | None) -> FieldFormat:
     return FieldFormat(read, lambda items: [each.write(item) for item in items])
 
 
-def _set_format(each: FieldFormat, bounds: Between | None) -> FieldFormat:
+def _set_format(each: FieldFormat, bounds: Bounds | None) -> FieldFormat:
     listed = _list_format(each, bounds)
 
-    def read(fields: Fields, name: str) -> frozenset[Any]:
+    def read(fields: FieldReader, name: str) -> frozenset[Any]:
         items = listed.read(fields, name)
         if any(one >= other for one, other in pairwise(items)):  # a set has one spelling
             raise fields.invalid_field(name, "each item once, in ascending order")
@@ -237,6 +237,6 @@ def _object_format(kind: type[JsonObject]) -> FieldFormat:
 
 _FORMATS: Final[dict[Any, FieldFormat]] = {
     str: text_format(str),
-    bool: FieldFormat(Fields.flag),
+    bool: FieldFormat(FieldReader.flag),
     datetime: text_format(values.read_instant, instant_text),
 }

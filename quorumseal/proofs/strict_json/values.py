@@ -10,8 +10,8 @@ from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Final
 
-from quorumseal.refusal import FormatError, quoted
-from quorumseal.value import instant_text as instant_text
+from quorumseal.errors import FormatError, quoted
+from quorumseal.frozen import instant_text as instant_text
 
 _HASH: Final = re.compile(r"[0-9a-f]{64}")
 _DIGEST: Final = re.compile(r"sha256:[0-9a-f]{64}")

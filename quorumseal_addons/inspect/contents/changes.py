@@ -7,24 +7,29 @@ from collections.abc import Callable, Collection, Iterator, Mapping
 from posixpath import dirname
 from typing import Final
 
+from quorumseal.frozen import Frozen, replace
 from quorumseal.record.findings import Finding
-from quorumseal.record.marks import Mark
-from quorumseal.terminal.words import count_text, size_text
-from quorumseal.value import Value, replace
-from quorumseal_addons.inspect.contents.inventory import USUAL_FOLDER_MODE, ContainedFile, Format, Inventory
+from quorumseal.record.severity import Severity
+from quorumseal.terminal.formatting import count_text, size_text
+from quorumseal_addons.inspect.contents.inventory import (
+    USUAL_FOLDER_MODE,
+    ArchiveFormat,
+    ContainedFile,
+    Inventory,
+)
 from quorumseal_addons.inspect.contents.source_files import SourceFiles, compare_with_source
 from quorumseal_addons.inspect.findings import alarm, fact, warning
 from quorumseal_addons.inspect.formats.source_code import MAX_READABLE_LINE_BYTES, is_code
 from quorumseal_addons.inspect.installers import containers, debian, java, npm, python
-from quorumseal_addons.inspect.installers.autostart import (
+from quorumseal_addons.inspect.installers.execution_hooks import (
     AT_INSTALLATION,
-    Autostart,
+    ExecutionHook,
     drop_numbers,
     find_new_lines,
 )
 
 
-class _Comparison(Value):
+class _Comparison(Frozen):
     """Two inventories, and the file of the older one for each file of the newer one."""
 
     old: Inventory
@@ -147,7 +152,7 @@ def _names_where(both: _Comparison, has: Callable[[str, ContainedFile], bool]) -
     ]
 
 
-def find_autostarts(inventory: Inventory) -> dict[str, Autostart]:
+def find_autostarts(inventory: Inventory) -> dict[str, ExecutionHook]:
     """Return all that an artifact makes run by itself, by where that is written."""
     kinds = (npm, python, java, debian, containers)
     return {each.place: each for kind in kinds for each in kind.find_autostarts(inventory)}
@@ -176,7 +181,7 @@ def _find_new_autostarts(both: _Comparison) -> Iterator[Finding]:
         yield replace(finding, quotes=tuple(found[finding]))
 
 
-def _describe_autostart(new: Autostart) -> Finding:
+def _describe_autostart(new: ExecutionHook) -> Finding:
     if new.is_on_request:
         return warning("plug-in", f"It can now run {new.when}")
     code = "install-script" if "install" in new.when else "autostart"
@@ -186,11 +191,11 @@ def _describe_autostart(new: Autostart) -> Finding:
 _COMMAND_FOLDERS: Final = ("usr/local/sbin", "usr/local/bin", "usr/sbin", "usr/bin", "sbin", "bin")
 
 
-def _find_files_run(autostart: Autostart, inventory: Inventory) -> Iterator[str]:
+def _find_files_run(autostart: ExecutionHook, inventory: Inventory) -> Iterator[str]:
     """Yield the files of the artifact that a command names, as Node.js and shells find them."""
     for word in dict.fromkeys(re.findall(r"[\w@./-]+", f"{autostart.command}\n{autostart.script}")):
         path = word.removeprefix("./").strip("/")
-        is_command = inventory.format is Format.IMAGE and word in autostart.command.split()
+        is_command = inventory.format is ArchiveFormat.IMAGE and word in autostart.command.split()
         places = _COMMAND_FOLDERS if is_command else ()
         for name in (path, f"{path}.js", f"{path}/index.js", *(f"{folder}/{path}" for folder in places)):
             if name in inventory.files:
@@ -203,7 +208,7 @@ def _is_other_text(both: _Comparison, name: str) -> bool:
     So does what an image is made for, such as its ``main.py``; a shell script only prepares that.
     """
     old, new = both.old.files.get(name), both.new.files[name]
-    is_product = both.new.format is Format.IMAGE and is_code(name) and not name.endswith("sh")
+    is_product = both.new.format is ArchiveFormat.IMAGE and is_code(name) and not name.endswith("sh")
     return old is None or (old.digest != new.digest and not new.is_program and not is_product)
 
 
@@ -295,7 +300,9 @@ def _find_rights(both: _Comparison) -> Iterator[Finding]:
 
 
 def _now_runs_as_root(both: _Comparison) -> bool:
-    if both.new.format is not Format.IMAGE or both.new.incomplete:  # of a damaged one, the user is not known
+    if (
+        both.new.format is not ArchiveFormat.IMAGE or both.new.incomplete
+    ):  # of a damaged one, the user is not known
         return False
     return containers.is_root(both.new) and not (both.has_baseline and containers.is_root(both.old))
 
@@ -378,7 +385,7 @@ def _find_new_settings(both: _Comparison) -> Iterator[Finding]:
 def _find_image_permissions(both: _Comparison) -> Iterator[Finding]:
     """List new permissions and owners in an image, because an image in a registry has no diff."""
     old, new = both.old, both.new
-    if new.format is not Format.IMAGE or new.incomplete:
+    if new.format is not ArchiveFormat.IMAGE or new.incomplete:
         return
     modes = [
         (f"{name}/", old.folders.get(name, USUAL_FOLDER_MODE), new.folders.get(name, USUAL_FOLDER_MODE))
@@ -440,11 +447,12 @@ def _count(both: _Comparison) -> Iterator[Finding]:
     closed = [
         name
         for name in both.changed + both.added
-        if _is_closed(name, both.new.files[name]) or (both.new.format is Format.FILE and not is_code(name))
+        if _is_closed(name, both.new.files[name])
+        or (both.new.format is ArchiveFormat.FILE and not is_code(name))
     ]
     if closed:
         text = "New or changed, and not looked into"
-        yield Finding(code="not-looked-into", mark=Mark.UNKNOWN, says=text, quotes=tuple(closed))
+        yield Finding(code="not-looked-into", mark=Severity.UNKNOWN, says=text, quotes=tuple(closed))
 
 
 _RULES: Final[tuple[Callable[[_Comparison], Iterator[Finding]], ...]] = (

@@ -6,14 +6,14 @@ from collections.abc import Mapping, Sequence
 from enum import StrEnum, unique
 from typing import Final
 
-from quorumseal.value import Value, field
+from quorumseal.frozen import Frozen, field
 
 USUAL_FILE_MODE: Final = "0644"
 USUAL_FOLDER_MODE: Final = "0755"
 
 
 @unique
-class Format(StrEnum):
+class ArchiveFormat(StrEnum):
     """How an artifact is packed."""
 
     ARCHIVE = "archive"
@@ -27,7 +27,7 @@ class Format(StrEnum):
     """One plain file, with nothing inside that this program reads."""
 
 
-class ContainedFile(Value):
+class ContainedFile(Frozen):
     """A file inside an artifact."""
 
     size: int
@@ -56,13 +56,13 @@ class ContainedFile(Value):
         return self.has_contents_of(other) and (self.mode, self.is_set_uid) == (other.mode, other.is_set_uid)
 
 
-class Inventory(Value):
+class Inventory(Frozen):
     """What is inside an artifact, under the names that an installer uses.
 
     Names leave out the ``top_folder``, and the version in a wheel's ``.dist-info`` and ``.data`` folders.
     """
 
-    format: Format
+    format: ArchiveFormat
     files: Mapping[str, ContainedFile] = field(default_factory=dict)
     folders: Mapping[str, str] = field(default_factory=dict)
     """The modes of the folders that the files do not imply: empty folders, and those with an unusual mode."""

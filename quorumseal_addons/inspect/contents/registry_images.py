@@ -14,23 +14,23 @@ from collections.abc import Iterator, Sequence
 from tempfile import NamedTemporaryFile
 from typing import IO, Final
 
+from quorumseal.addon_api.images import UNAVAILABLE_CODES
+from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
 from quorumseal.artifacts import image_parser
 from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.artifacts.image_parser import Descriptor, Image, Platform
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import Frozen
 from quorumseal.kernel.documents import Sha256, Subject
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.findings import Finding
-from quorumseal.refusal import Refusal
 from quorumseal.rules.images import RequestedImage, images_in
-from quorumseal.seams.images import UNAVAILABLE_CODES
-from quorumseal.seams.inspectors import LocalFile, Sample
-from quorumseal.value import Value
 from quorumseal_addons.images.image import inspect_image
-from quorumseal_addons.images.reference import Reference, read_reference
+from quorumseal_addons.images.reference import ImageReference, read_reference
 from quorumseal_addons.images.registry import Allowlist, Repository
-from quorumseal_addons.inspect.contents.inventory import Format, Inventory
-from quorumseal_addons.inspect.contents.memory import InventoryMemory
-from quorumseal_addons.inspect.contents.reader import compare_inventories, read_inventory
+from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
+from quorumseal_addons.inspect.contents.inventory_cache import InventoryCache
+from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventories, read_inventory
 from quorumseal_addons.inspect.findings import alarm, place_finding, warning
 from quorumseal_addons.inspect.formats.container_image import blob_name
 from quorumseal_addons.inspect.formats.tar_archive import BLOCK
@@ -41,14 +41,14 @@ MAX_DESCRIPTION_SECONDS: Final = 7.0
 _UNREAD: Final = "This machine did not look into the image"
 
 
-class RegistryImage(Value):
+class RegistryImage(Frozen):
     """An image, and where its layers are."""
 
     repository: Repository
     image: Image
 
 
-def open_image(reference: Reference, allowlist: Allowlist | None, until: float) -> RegistryImage:
+def open_image(reference: ImageReference, allowlist: Allowlist | None, until: float) -> RegistryImage:
     """Read an image's description, without its layers."""
     repository = Repository(
         reference, allowlist=allowlist, seconds=min(MAX_DESCRIPTION_SECONDS, until - time.monotonic())
@@ -62,7 +62,7 @@ def open_image(reference: Reference, allowlist: Allowlist | None, until: float) 
 class ImageReader:
     """Downloads and reads the platforms of images, and remembers them."""
 
-    def __init__(self, memory: InventoryMemory, until: float) -> None:
+    def __init__(self, memory: InventoryCache, until: float) -> None:
         self._memory, self.until = memory, until
 
     def read(self, repository: Repository, platform: Platform) -> Inventory:
@@ -127,7 +127,7 @@ def _fetch_head(repository: Repository, blob: Descriptor) -> bytes:
     return bytes(head)
 
 
-def compare_images(sample: Sample, memory: InventoryMemory, until: float) -> Iterator[Finding]:
+def compare_images(sample: InspectionInput, memory: InventoryCache, until: float) -> Iterator[Finding]:
     """Yield what is new in each image of a release.  Its digest counts: its tag may lead elsewhere by now."""
     images, last = _list_images(sample.artifacts), sample.baseline
     earlier, reader = _list_images(last.artifacts if last else ()), ImageReader(memory, until)
@@ -136,7 +136,7 @@ def compare_images(sample: Sample, memory: InventoryMemory, until: float) -> Ite
         before, old = _find_image_before(image, earlier), None
         try:
             new = open_image(read_reference(image.pinned), allowlist, until)
-        except Refusal as reason:
+        except QuorumsealError as reason:
             # The review treats a registry that does not answer like a file that is not on this machine.
             describe = warning if reason.code in UNAVAILABLE_CODES else alarm
             yield place_finding(describe("image-unread", _UNREAD, [str(reason)]), image.name)
@@ -146,14 +146,14 @@ def compare_images(sample: Sample, memory: InventoryMemory, until: float) -> Ite
         elif last and before:
             try:
                 old = open_image(read_reference(before.pinned), allowlist, until)
-            except Refusal as reason:
+            except QuorumsealError as reason:
                 says = f"The image of {last.version} cannot be fetched, so everything counts as new"
                 yield warning("baseline-missing", says, _explain(reason))
         for found in find_image_changes(old, new, reader):
             yield place_finding(found, image.name) if len(images) > 1 else found
 
 
-def _explain(refusal: Refusal) -> list[str]:
+def _explain(refusal: QuorumsealError) -> list[str]:
     """Return why a registry did not help, and what the approver can do about it."""
     return [str(refusal), refusal.next_step] if isinstance(refusal, ImageError) else [str(refusal)]
 
@@ -186,10 +186,10 @@ def _find_platform_changes(
     old: RegistryImage | None, new: RegistryImage, reader: ImageReader
 ) -> Iterator[tuple[str, Finding]]:
     earlier = {each.name: each for each in old.image.platforms} if old else {}
-    refusal: Refusal | None = None
+    refusal: QuorumsealError | None = None
     try:
         _check_attestations(new)
-    except Refusal as reason:
+    except QuorumsealError as reason:
         refusal = reason
     for platform in new.image.platforms:
         before = earlier.get(platform.name)
@@ -199,7 +199,7 @@ def _find_platform_changes(
         if refusal is None:  # else its registry would take as long again
             try:
                 now = reader.read(new.repository, platform)
-            except Refusal as reason:
+            except QuorumsealError as reason:
                 refusal = reason
             else:
                 changes = _compare_with_baseline(old.repository if old else None, before, now, reader)
@@ -214,7 +214,7 @@ def _compare_with_baseline(
 ) -> list[Finding]:
     try:
         old = reader.read(repository, before) if repository and before else None
-    except Refusal as reason:
+    except QuorumsealError as reason:
         says = "The layers of the image before cannot be fetched, so everything counts as new"
         missing = warning("baseline-missing", says, _explain(reason))
         return [missing, *compare_inventories(None, now, until=reader.until)]
@@ -224,7 +224,7 @@ def _compare_with_baseline(
 def _compare_settings(old: Platform | None, new: Platform, until: float) -> list[Finding]:
     """Compare how both start, without any layer."""
     before, now = (
-        Inventory(format=Format.IMAGE, settings=platform.configuration.settings)
+        Inventory(format=ArchiveFormat.IMAGE, settings=platform.configuration.settings)
         for platform in (old or new, new)
     )
     changes = compare_inventories(before if old else None, now, until=until)

@@ -5,17 +5,17 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 from pathlib import PurePosixPath
 
+from quorumseal.addon_api.inspectors import InspectionInput, LocalFile
 from quorumseal.record.findings import Finding
-from quorumseal.seams.inspectors import LocalFile, Sample
-from quorumseal_addons.inspect.contents.inventory import Format, Inventory
-from quorumseal_addons.inspect.contents.memory import InventoryMemory
-from quorumseal_addons.inspect.contents.reader import compare_inventories, read_inventory
+from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
+from quorumseal_addons.inspect.contents.inventory_cache import InventoryCache
+from quorumseal_addons.inspect.contents.sandboxed_reader import compare_inventories, read_inventory
 from quorumseal_addons.inspect.findings import NOT_JUDGED, fact, place_finding, warning
 
 
-def compare_release(sample: Sample, scripted: Collection[str], *, until: float) -> Iterator[Finding]:
+def compare_release(sample: InspectionInput, scripted: Collection[str], *, until: float) -> Iterator[Finding]:
     """``scripted`` are packages that run a command where they are installed, as the evidence says."""
-    memory, last = InventoryMemory(sample.memory), sample.baseline
+    memory, last = InventoryCache(sample.memory), sample.baseline
     pairs = match_artifacts(sample)
     yield NOT_JUDGED
     if last is None:
@@ -38,10 +38,10 @@ def _files_in(artifacts: Sequence[LocalFile]) -> list[LocalFile]:
 
 
 def _compare_file(
-    sample: Sample,
+    sample: InspectionInput,
     artifact: LocalFile,
     earlier: LocalFile | None,
-    memory: InventoryMemory,
+    memory: InventoryCache,
     scripted: Collection[str],
     until: float,
 ) -> Iterator[Finding]:
@@ -54,11 +54,11 @@ def _compare_file(
     elif sample.baseline and old is None:
         says = f"This machine has no copy of {sample.baseline.version}, so everything counts as new"
         # Of one plain file, the copy would show no more than its size.
-        yield (fact if new.format is Format.FILE else warning)("baseline-missing", says)
+        yield (fact if new.format is ArchiveFormat.FILE else warning)("baseline-missing", says)
     yield from compare_inventories(old, new, until=until, packages_with_scripts=scripted)
 
 
-def _find_inventory(artifact: LocalFile, memory: InventoryMemory, until: float) -> Inventory | None:
+def _find_inventory(artifact: LocalFile, memory: InventoryCache, until: float) -> Inventory | None:
     found = memory.find(artifact.key)
     if found is None and artifact.path is not None:
         found = read_inventory(artifact.path, PurePosixPath(artifact.name).name, until=until)
@@ -66,7 +66,7 @@ def _find_inventory(artifact: LocalFile, memory: InventoryMemory, until: float) 
     return found
 
 
-def match_artifacts(sample: Sample) -> dict[str, LocalFile]:
+def match_artifacts(sample: InspectionInput) -> dict[str, LocalFile]:
     """Return the earlier artifact for each new one: the same name but for the version, or the only other."""
     if sample.baseline is None:
         return {}

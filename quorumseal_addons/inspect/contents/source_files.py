@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Final, TypeAlias
 
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.value import Value
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen
 from quorumseal_addons.inspect.contents.inventory import Inventory
 
 _MAX_GIT_SECONDS: Final = 60
@@ -22,7 +22,7 @@ SourceFiles: TypeAlias = Mapping[str, str]
 """The files of a commit by their paths: Git's name for the bytes of each."""
 
 
-class SourceDifference(Value):
+class SourceDifference(Frozen):
     """Files of an artifact that its source repository does not have."""
 
     different: tuple[str, ...] = ()
@@ -53,10 +53,10 @@ def _run_git(folder: str, *words: str) -> str:
             env={**os.environ, **_ENVIRONMENT},
         )
     except FileNotFoundError:
-        raise ExplainedError("usage.file", "--source needs git", "Install it.") from None
+        raise UserFacingError("usage.file", "--source needs git", "Install it.") from None
     except (subprocess.CalledProcessError, subprocess.TimeoutExpired):
         next_step = "Name a folder with a git repository, or a commit of the one that you are in."
-        raise ExplainedError("usage.file", "--source names no commit that git can read", next_step) from None
+        raise UserFacingError("usage.file", "--source names no commit that git can read", next_step) from None
     return done.stdout.decode("utf-8", "replace")
 
 

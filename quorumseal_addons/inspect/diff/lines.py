@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from difflib import Match, SequenceMatcher
 from typing import Final
 
-from quorumseal_addons.inspect.diff.change import MAX_LINE_CHARS, Line
+from quorumseal_addons.inspect.diff.model import MAX_LINE_CHARS, DiffLine
 
 MAX_LINES: Final = 30_000
 """Of one file: the search for a common part can take their square."""
@@ -32,7 +32,7 @@ class _Matcher(SequenceMatcher[str]):
         return Match(alo, blo, 0) if is_late else super().find_longest_match(alo, ahi, blo, bhi)
 
 
-def compare_texts(old: bytes, new: bytes, *, until: float) -> tuple[tuple[Line, ...], ...]:
+def compare_texts(old: bytes, new: bytes, *, until: float) -> tuple[tuple[DiffLine, ...], ...]:
     """Return the lines that differ, in hunks with a few around them."""
     before, after = (_LINE.findall(each.decode("utf-8", "surrogateescape")) for each in (old, new))
     return tuple(
@@ -43,13 +43,17 @@ def compare_texts(old: bytes, new: bytes, *, until: float) -> tuple[tuple[Line, 
 
 def _lines_of(
     before: list[str], after: list[str], kind: str, old_start: int, old_end: int, start: int, end: int
-) -> Iterator[Line]:
+) -> Iterator[DiffLine]:
     if kind != "equal":
         yield from (_line("-", start + 1, text) for text in before[old_start:old_end])
     for number in range(start, end):
         yield _line(" " if kind == "equal" else "+", number + 1, after[number])
 
 
-def _line(sign: str, number: int, text: str) -> Line:
+def _line(sign: str, number: int, text: str) -> DiffLine:
     is_long = len(text) > MAX_LINE_CHARS
-    return Line(sign, number, text[:_BEGINNING_CHARS], len(text)) if is_long else Line(sign, number, text)
+    return (
+        DiffLine(sign, number, text[:_BEGINNING_CHARS], len(text))
+        if is_long
+        else DiffLine(sign, number, text)
+    )

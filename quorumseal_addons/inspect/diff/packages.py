@@ -6,25 +6,29 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from quorumseal.frozen import Frozen, replace
 from quorumseal.record.findings import Finding
-from quorumseal.terminal.words import size_text
-from quorumseal.value import Value, replace
-from quorumseal_addons.inspect.confinement import list_sandbox_findings
+from quorumseal.terminal.formatting import size_text
 from quorumseal_addons.inspect.contents.inventory import (
     USUAL_FOLDER_MODE,
     ContainedFile,
     Inventory,
     has_contents,
 )
-from quorumseal_addons.inspect.contents.reader import compare_inventories, read_contents, read_inventory
+from quorumseal_addons.inspect.contents.sandboxed_reader import (
+    compare_inventories,
+    read_contents,
+    read_inventory,
+)
 from quorumseal_addons.inspect.contents.source_files import SourceFiles
-from quorumseal_addons.inspect.diff.change import MAX_LINE_CHARS, Change, ChangedFile, Fate
 from quorumseal_addons.inspect.diff.lines import MAX_LINES, compare_texts
-from quorumseal_addons.inspect.diff.places import HIDDEN_CHARACTERS, Places
+from quorumseal_addons.inspect.diff.model import MAX_LINE_CHARS, ChangedFile, ChangeKind, ReleaseDiff
+from quorumseal_addons.inspect.diff.warning_locations import HIDDEN_CHARACTERS, WarningLocations
 from quorumseal_addons.inspect.findings import alarm, place_finding, warning
-from quorumseal_addons.inspect.formats.deciding_files import decides_what_runs
+from quorumseal_addons.inspect.formats.install_metadata import decides_what_runs
 from quorumseal_addons.inspect.formats.source_code import is_code, is_test
 from quorumseal_addons.inspect.installers.containers import list_all_settings
+from quorumseal_addons.inspect.sandbox import list_sandbox_findings
 
 MAX_FILES: Final = 5_000
 MAX_FILE_BYTES: Final = 2 << 20
@@ -43,7 +47,7 @@ _UNREADABLE: Final = alarm(
 )
 
 
-class Package(Value):
+class Package(Frozen):
     """An artifact, and what is inside."""
 
     name: str
@@ -73,7 +77,7 @@ class Package(Value):
         }
 
 
-class ChangeReader:
+class DiffBuilder:
     """Collects the change of a release, artifact by artifact."""
 
     def __init__(self, source: SourceFiles | None, *, until: float) -> None:
@@ -89,7 +93,7 @@ class ChangeReader:
         self.findings += [place_finding(each, place) if place else each for each in findings]
         earlier = before.files if before else {}
         files = [*self._list_files(earlier, new.inventory.files), *_list_folders(before, new.inventory)]
-        places = Places(findings, [each.name for each in files])
+        places = WarningLocations(findings, [each.name for each in files])
         self._add_settings(before, new.inventory, places, place)
         files = [replace(each, warnings=tuple(dict.fromkeys(places.naming(each.name)))) for each in files]
         files.sort(key=_order)
@@ -113,17 +117,19 @@ class ChangeReader:
                 file = replace(file, warnings=(*file.warnings, _NOW_UNREAD))
             self._files.append(replace(file, name=name))
 
-    def _add_settings(self, old: Inventory | None, new: Inventory, places: Places, place: str | None) -> None:
+    def _add_settings(
+        self, old: Inventory | None, new: Inventory, places: WarningLocations, place: str | None
+    ) -> None:
         """Show the change in an image's settings as if they were a file."""
         before, now = _write_settings(old) if old else b"", _write_settings(new)
         if before != now and not new.incomplete:
             name = f"{place}: {_SETTINGS_NAME}" if place else _SETTINGS_NAME
-            file = ChangedFile(name=name, change=Fate.CHANGED if before else Fate.NEW)
+            file = ChangedFile(name=name, change=ChangeKind.CHANGED if before else ChangeKind.NEW)
             file = self._fill(file, before, now, None, ContainedFile(size=len(now), digest=""), places)
             # A huge label or a long value must not hide a change without a warning.
             self._files.append(replace(file, warnings=(*file.warnings, _FULL)) if file.unread else file)
 
-    def finish(self, title: str) -> Change:
+    def finish(self, title: str) -> ReleaseDiff:
         findings = [*self.findings, *list_sandbox_findings()]
         if self._left_out:
             findings.append(
@@ -132,7 +138,9 @@ class ChangeReader:
         for finding in (HIDDEN_CHARACTERS, _NOW_UNREAD, _FULL, _UNREADABLE):
             names = tuple(each.name for each in self._files if finding in each.warnings)
             findings += [replace(finding, quotes=names)] if names else []
-        return Change(title=title, findings=tuple(findings), files=tuple(sorted(self._files, key=_order)))
+        return ReleaseDiff(
+            title=title, findings=tuple(findings), files=tuple(sorted(self._files, key=_order))
+        )
 
     def _list_files(
         self, old: Mapping[str, ContainedFile], new: Mapping[str, ContainedFile]
@@ -142,14 +150,14 @@ class ChangeReader:
             if was is None or not was.is_installed_like(file):
                 yield ChangedFile(
                     name=name,
-                    change=Fate.CHANGED if was else Fate.NEW,
+                    change=ChangeKind.CHANGED if was else ChangeKind.NEW,
                     mode=file.mode,
                     old_mode=was.mode if was and was.mode != file.mode else None,
                     has_new_contents=was is None or not was.has_contents_of(file),
                     lacks_source=self._source is not None and file.git_digest not in self._known,
                 )
         for name in old.keys() - new.keys():
-            yield ChangedFile(name=name, change=Fate.REMOVED, has_new_contents=False)
+            yield ChangedFile(name=name, change=ChangeKind.REMOVED, has_new_contents=False)
 
     def _fill(
         self,
@@ -158,7 +166,7 @@ class ChangeReader:
         new: bytes | None,
         was: ContainedFile | None,
         now: ContainedFile,
-        places: Places,
+        places: WarningLocations,
     ) -> ChangedFile:
         """Return a file with its lines, or why it has none.  A text is None if it was not read."""
         size = size_text(now.size) + (f" (was {size_text(was.size)})" if was else "")
@@ -181,17 +189,17 @@ class ChangeReader:
         return replace(
             file,
             unread="lines that are minified, or too long to read" if is_minified else None,
-            is_whole=old is None and file.change is Fate.CHANGED,
+            is_whole=old is None and file.change is ChangeKind.CHANGED,
             warnings=tuple(
                 dict.fromkeys([*file.warnings, *(each for line in file.lines for each in line.warnings)])
             ),
         )
 
 
-def read_files(paths: Sequence[str], source: SourceFiles | None, *, until: float) -> Change:
+def read_files(paths: Sequence[str], source: SourceFiles | None, *, until: float) -> ReleaseDiff:
     """Return the change between two files; of one alone, everything is new."""
     *before, new = packages = [Package.open(path, Path(path).name, source, until) for path in paths]
-    reader = ChangeReader(source, until=until)
+    reader = DiffBuilder(source, until=until)
     reader.add(before[0] if before else None, new)
     return reader.finish(" to ".join(each.name for each in packages))
 
@@ -218,7 +226,11 @@ def _list_folders(old: Inventory | None, new: Inventory) -> Iterator[ChangedFile
         if was != now:
             yield ChangedFile(
                 name=f"{name}/",
-                change=Fate.NEW if was is None else Fate.REMOVED if now is None else Fate.CHANGED,
+                change=ChangeKind.NEW
+                if was is None
+                else ChangeKind.REMOVED
+                if now is None
+                else ChangeKind.CHANGED,
                 mode=now or "",
                 old_mode=None if now is None else was,
                 has_new_contents=False,
@@ -254,7 +266,7 @@ def _order(file: ChangedFile) -> tuple[bool, int, tuple[bool, ...], str]:
     """What the repository lacks, then the worst; what decides what runs, code, the rest, and what is gone."""
     kinds = (
         not file.has_new_contents,
-        file.change is not Fate.REMOVED,
+        file.change is not ChangeKind.REMOVED,
         not decides_what_runs(file.name, in_system=False),
         is_test(file.name) or not is_code(file.name),
     )

@@ -5,12 +5,12 @@ import json
 from io import StringIO
 from typing import Final
 
-from quorumseal.seams.diffs import DiffForm
-from quorumseal.terminal.foreign_text import as_name, visible
-from quorumseal.terminal.layout import GAP, Look, break_word, columns
+from quorumseal.addon_api.diffs import DiffFormat
+from quorumseal.frozen import plain
+from quorumseal.terminal.layout import GAP, OutputStyle, break_word, columns
 from quorumseal.terminal.screen import Screen
-from quorumseal.value import plain
-from quorumseal_addons.inspect.diff.change import CAVEAT, Change, ChangedFile, Line, line_text
+from quorumseal.terminal.untrusted_text import as_name, visible
+from quorumseal_addons.inspect.diff.model import CAVEAT, ChangedFile, DiffLine, ReleaseDiff, line_text
 from quorumseal_addons.inspect.findings_screen import draw_unsigned_findings
 
 _FENCE, _GOES_ON = " │ ", " ┆ "
@@ -18,7 +18,7 @@ _TINTS: Final = {"+": "94", "-": "2"}
 """Green is for what was proved."""
 
 
-def draw_change(change: Change, look: Look) -> str:
+def draw_change(change: ReleaseDiff, look: OutputStyle) -> str:
     text = StringIO()
     screen = Screen(text, look)
     screen.say(change.mark, f"{visible(change.title)}: {change.summary}")
@@ -39,22 +39,22 @@ def draw_change(change: Change, look: Look) -> str:
     return text.getvalue() + "\n"
 
 
-def _draw_name(screen: Screen, file: ChangedFile, look: Look) -> None:
+def _draw_name(screen: Screen, file: ChangedFile, look: OutputStyle) -> None:
     name = ": ".join(map(as_name, file.name.split(": ", 1)))
     room = look.width - len(GAP) - columns(name) - len(file.summary)
     screen.say(file.mark, name + " " * max(room, len(GAP)) + file.summary)
 
 
-def _draw_line(line: Line, look: Look) -> str:
+def _draw_line(line: DiffLine, look: OutputStyle) -> str:
     """A long line goes on below, with all its spaces: nothing can be pushed out of sight."""
     parts = break_word(line_text(line), look.width - len(line.sign + _FENCE))
     rows = (line.sign + (_GOES_ON if number else _FENCE) + part for number, part in enumerate(parts))
     return "".join(look.tint(row, _TINTS.get(line.sign)) + "\n" for row in rows)
 
 
-def draw_in_form(change: Change, form: DiffForm, look: Look) -> str:
-    if form is DiffForm.PAGE:
-        from quorumseal_addons.inspect.diff.page import draw_page
+def draw_in_form(change: ReleaseDiff, form: DiffFormat, look: OutputStyle) -> str:
+    if form is DiffFormat.PAGE:
+        from quorumseal_addons.inspect.diff.html import draw_page
 
         return draw_page(change)
-    return json.dumps(plain(change.files)) if form is DiffForm.JSON else draw_change(change, look)
+    return json.dumps(plain(change.files)) if form is DiffFormat.JSON else draw_change(change, look)

@@ -5,34 +5,34 @@ from base64 import b64decode
 from collections.abc import Iterable
 from typing import Final
 
-from quorumseal.refusal import quoted
-from quorumseal.terminal.words import count_text
-from quorumseal.value import replace
-from quorumseal_addons.inspect.evidence.document import (
-    JsonPart,
+from quorumseal.errors import quoted
+from quorumseal.frozen import replace
+from quorumseal.terminal.formatting import count_text
+from quorumseal_addons.inspect.evidence.format_detection import read_form
+from quorumseal_addons.inspect.evidence.json_reader import (
+    JsonNode,
     UnreadableEvidenceError,
     read_digest,
     read_documents,
 )
-from quorumseal_addons.inspect.evidence.forms import read_form
-from quorumseal_addons.inspect.evidence.report import OTHER_DIGEST, EvidenceReport, Topic
+from quorumseal_addons.inspect.evidence.report import OTHER_DIGEST, EvidenceKind, EvidenceReport
 
 _STATEMENT: Final = "https://in-toto.io/Statement/"
 _STATEMENT_TYPE: Final = "application/vnd.in-toto+json"
 
 
-def list_attestations(document: JsonPart) -> Iterable[JsonPart]:
+def list_attestations(document: JsonNode) -> Iterable[JsonNode]:
     """Return the bundles in an answer of GitHub's or npm's registry, or the document itself."""
     if "attestations" not in document:
         return [document]
     return [each.part("bundle") for each in document.parts("attestations")]
 
 
-def read_attestation(document: JsonPart) -> EvidenceReport:
+def read_attestation(document: JsonNode) -> EvidenceReport:
     """Return what a document says, signed or not.  Its subjects go before what it has inside."""
     if "messageSignature" in document:
         return EvidenceReport(
-            topic=Topic.PROVENANCE, text="a signature of one file, not verified", is_signed=True
+            topic=EvidenceKind.PROVENANCE, text="a signature of one file, not verified", is_signed=True
         )
     envelope = document.part("dsseEnvelope") if "dsseEnvelope" in document else document
     if envelope.begins("payloadType", _STATEMENT_TYPE):
@@ -40,11 +40,11 @@ def read_attestation(document: JsonPart) -> EvidenceReport:
             (statement,) = read_documents(b64decode(envelope.text("payload"), validate=True))
         except ValueError:
             raise UnreadableEvidenceError("what is signed is not one statement in base64") from None
-        return replace(_read_statement(JsonPart(statement)), is_signed=True)
+        return replace(_read_statement(JsonNode(statement)), is_signed=True)
     return _read_statement(document) if document.begins("_type", _STATEMENT) else read_form(document)
 
 
-def _read_statement(statement: JsonPart) -> EvidenceReport:
+def _read_statement(statement: JsonNode) -> EvidenceReport:
     kind, predicate = statement.text("predicateType"), statement.part("predicate")
     if kind.startswith("https://slsa.dev/provenance/v0."):
         report = _read_old_provenance(predicate)
@@ -61,12 +61,12 @@ def _read_statement(statement: JsonPart) -> EvidenceReport:
     return replace(report, about=frozenset[str]().union(*subjects) or report.about)
 
 
-def _read_subject(digests: JsonPart) -> frozenset[str]:
+def _read_subject(digests: JsonNode) -> frozenset[str]:
     known = (read_digest(algorithm, digests.text(algorithm)) for algorithm in digests.fields)
     return frozenset[str]().union(*known) or frozenset({OTHER_DIGEST})
 
 
-def _read_provenance(predicate: JsonPart) -> EvidenceReport:
+def _read_provenance(predicate: JsonNode) -> EvidenceReport:
     build = predicate.part("buildDefinition")
     workflow = build.part("externalParameters").part("workflow")
     commits = [each.part("digest").text("gitCommit") for each in build.parts("resolvedDependencies")]
@@ -75,7 +75,7 @@ def _read_provenance(predicate: JsonPart) -> EvidenceReport:
     )
 
 
-def _read_old_provenance(predicate: JsonPart) -> EvidenceReport:
+def _read_old_provenance(predicate: JsonNode) -> EvidenceReport:
     source = predicate.part("invocation").part("configSource")
     repository, _, ref = source.text("uri").removeprefix("git+").partition("@")
     return _report_provenance(repository, ref, source.part("digest").text("sha1"))
@@ -84,7 +84,7 @@ def _read_old_provenance(predicate: JsonPart) -> EvidenceReport:
 def _report_provenance(repository: str, ref: str, commit: str) -> EvidenceReport:
     repository = repository.removeprefix("https://") or "an unnamed repository"
     text = f"it says: built from {repository} at {describe_ref(ref)}" + (f" ({commit[:8]})" if commit else "")
-    return EvidenceReport(topic=Topic.PROVENANCE, text=text)
+    return EvidenceReport(topic=EvidenceKind.PROVENANCE, text=text)
 
 
 def describe_ref(ref: str) -> str:
@@ -95,7 +95,7 @@ def describe_ref(ref: str) -> str:
     return ref or "an unnamed version"
 
 
-def _read_test_result(predicate: JsonPart) -> EvidenceReport:
+def _read_test_result(predicate: JsonNode) -> EvidenceReport:
     passed, warned, failed = (
         len(predicate.values(name)) for name in ("passedTests", "warnedTests", "failedTests")
     )
@@ -106,7 +106,7 @@ def _read_test_result(predicate: JsonPart) -> EvidenceReport:
     if result != "PASSED":
         text += f"; its result is {quoted(result) if result else 'missing'}"
     return EvidenceReport(
-        topic=Topic.TESTS,
+        topic=EvidenceKind.TESTS,
         text=text,
         passed=result == "PASSED" and not failed and passed > 0,
         count=passed + warned + failed,
@@ -114,10 +114,10 @@ def _read_test_result(predicate: JsonPart) -> EvidenceReport:
     )
 
 
-def _read_summary(predicate: JsonPart) -> EvidenceReport:
+def _read_summary(predicate: JsonNode) -> EvidenceReport:
     result, verifier = predicate.text("verificationResult"), predicate.part("verifier").text("id")
     return EvidenceReport(
-        topic=Topic.SUMMARY,
+        topic=EvidenceKind.SUMMARY,
         text=f"{quoted(verifier) if verifier else 'an unnamed verifier'} says {quoted(result)}",
         passed=result == "PASSED",
     )

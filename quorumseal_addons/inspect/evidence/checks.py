@@ -11,12 +11,12 @@ from datetime import datetime, timedelta
 from enum import StrEnum
 from typing import Final
 
-from quorumseal.value import Value, replace
+from quorumseal.frozen import Frozen, replace
 from quorumseal_addons.inspect.evidence.report import (
     OTHER_DIGEST,
     EvidenceFile,
+    EvidenceKind,
     EvidenceReport,
-    Topic,
     Vulnerability,
     list_reports,
     list_unread,
@@ -39,7 +39,7 @@ class CheckOutcome(StrEnum):
     PASS = "pass"  # noqa: S105 - no password
 
 
-class CheckResult(Value):
+class CheckResult(Frozen):
     """The outcome of one check."""
 
     outcome: CheckOutcome
@@ -62,11 +62,11 @@ def judge_check(
 
 def count_tests(evidence: Sequence[EvidenceFile]) -> int:
     """Return how many tests ran, in all reports together."""
-    return sum(report.count for report in list_reports(evidence) if report.topic is Topic.TESTS)
+    return sum(report.count for report in list_reports(evidence) if report.topic is EvidenceKind.TESTS)
 
 
 def _judge_tests(evidence: Sequence[EvidenceFile], artifacts: Artifacts, at: datetime) -> list[CheckResult]:
-    reports = [report for report in list_reports(evidence) if report.topic is Topic.TESTS]
+    reports = [report for report in list_reports(evidence) if report.topic is EvidenceKind.TESTS]
     if not reports:
         return [_leave_unknown("missing: no test report")]
     results = []
@@ -82,12 +82,12 @@ def _judge_scans(
     evidence: Sequence[EvidenceFile], artifacts: Artifacts, requester: str, at: datetime
 ) -> list[CheckResult]:
     reports = list_reports(evidence)
-    scans = [report for report in reports if report.topic is Topic.VULNERABILITIES]
+    scans = [report for report in reports if report.topic is EvidenceKind.VULNERABILITIES]
     # A static analysis can't pass this check, since it doesn't look up packages.  But it can fail it.
     findings = [report for report in reports if report.severe and report not in scans]
     excuses = [excuse for report in reports for excuse in report.excuses]
     here = frozenset[str]().union(*artifacts.values())
-    lists = [report for report in reports if report.topic is Topic.CONTENTS and report.count]
+    lists = [report for report in reports if report.topic is EvidenceKind.CONTENTS and report.count]
     results = []
     for report in scans + findings:
         result = _judge_report(report, artifacts)

@@ -4,12 +4,12 @@
 from itertools import islice
 from typing import Final
 
-from quorumseal.value import replace
+from quorumseal.frozen import replace
 from quorumseal_addons.inspect.evidence.attestations import list_attestations, read_attestation
-from quorumseal_addons.inspect.evidence.document import JsonPart, UnreadableEvidenceError, read_documents
-from quorumseal_addons.inspect.evidence.forms import OTHER_FORM
+from quorumseal_addons.inspect.evidence.format_detection import OTHER_FORM
+from quorumseal_addons.inspect.evidence.json_reader import JsonNode, UnreadableEvidenceError, read_documents
 from quorumseal_addons.inspect.evidence.junit import read_junit
-from quorumseal_addons.inspect.evidence.report import EvidenceFile, EvidenceReport, Topic
+from quorumseal_addons.inspect.evidence.report import EvidenceFile, EvidenceKind, EvidenceReport
 
 MAX_REPORTS: Final = 64
 """In one file of attestations."""
@@ -40,12 +40,12 @@ def read_file(data: bytes) -> EvidenceReport:
     if not beginning.startswith(b"{"):
         return OTHER_FORM
     attestations = (
-        each for document in read_documents(data) for each in list_attestations(JsonPart(document))
+        each for document in read_documents(data) for each in list_attestations(JsonNode(document))
     )
     reports = [_limit(read_attestation(each)) for each in islice(attestations, MAX_REPORTS)]
     if next(attestations, None) is not None:
         raise UnreadableEvidenceError(f"it has more than {MAX_REPORTS} reports")
-    reports.sort(key=lambda report: report.topic is not Topic.PROVENANCE)
+    reports.sort(key=lambda report: report.topic is not EvidenceKind.PROVENANCE)
     return replace(reports[0], others=tuple(reports[1:]))
 
 

@@ -4,9 +4,9 @@
 from typing import Final
 from xml.parsers import expat
 
-from quorumseal.terminal.words import count_text
-from quorumseal_addons.inspect.evidence.document import UnreadableEvidenceError, read_time
-from quorumseal_addons.inspect.evidence.report import EvidenceReport, Topic
+from quorumseal.terminal.formatting import count_text
+from quorumseal_addons.inspect.evidence.json_reader import UnreadableEvidenceError, read_time
+from quorumseal_addons.inspect.evidence.report import EvidenceKind, EvidenceReport
 
 _MAX_DEPTH: Final = 50
 _ROOTS: Final = ("testsuites", "testsuite")
@@ -28,7 +28,7 @@ def read_junit(data: bytes) -> EvidenceReport:
     try:
         parser.Parse(data, True)
     except _OtherFormError:
-        return EvidenceReport(topic=Topic.OTHER, text="XML, but no test report")
+        return EvidenceReport(topic=EvidenceKind.OTHER, text="XML, but no test report")
     except (expat.ExpatError, LookupError, ValueError) as error:  # the last two: of its encoding
         raise UnreadableEvidenceError(f"it is damaged: {error}") from None
     return tests.report()
@@ -88,7 +88,7 @@ class _Tests:
         if self.claims_failures and not failures:
             text += "; but its summary counts failures"
         return EvidenceReport(
-            topic=Topic.TESTS,
+            topic=EvidenceKind.TESTS,
             text=text,
             passed=ran > 0 and not failures and not self.claims_failures,
             count=ran,

@@ -3,27 +3,27 @@
 
 from typing import Final
 
-from quorumseal_addons.inspect.evidence.document import Json, JsonPart
-from quorumseal_addons.inspect.evidence.report import EvidenceReport, Topic, Vulnerability
+from quorumseal_addons.inspect.evidence.json_reader import Json, JsonNode
+from quorumseal_addons.inspect.evidence.report import EvidenceKind, EvidenceReport, Vulnerability
 
 _EXCUSES: Final = ("not_affected", "fixed")
 
 
-def read_openvex(document: JsonPart) -> EvidenceReport:
+def read_openvex(document: JsonNode) -> EvidenceReport:
     author = document.text("author") or "an unnamed author"
     statements = list(document.parts("statements"))
     excuses = tuple(_read_excuse(each, author) for each in statements if each.text("status") in _EXCUSES)
     return EvidenceReport(
-        topic=Topic.EXCUSES,
+        topic=EvidenceKind.EXCUSES,
         text=f"{author} says that {len(excuses)} of {len(statements)} vulnerabilities do no harm here",
         excuses=excuses,
     )
 
 
-def _read_excuse(statement: JsonPart, author: str) -> Vulnerability:
+def _read_excuse(statement: JsonNode, author: str) -> Vulnerability:
     named = statement.fields.get("vulnerability")
     # In the first version of OpenVEX, it is a text.
-    vulnerability = JsonPart({"name": named} if isinstance(named, str) else named)
+    vulnerability = JsonNode({"name": named} if isinstance(named, str) else named)
     names = [vulnerability.text("name") or vulnerability.text("@id"), *vulnerability.texts("aliases")]
     reasons = (statement.text("justification").replace("_", " "), statement.text("impact_statement"))
     products = ", ".join(map(_name_product, statement.values("products"))) or "every product"
@@ -32,4 +32,4 @@ def _read_excuse(statement: JsonPart, author: str) -> Vulnerability:
 
 
 def _name_product(product: Json) -> str:
-    return product if isinstance(product, str) else JsonPart(product).text("@id") or "an unnamed product"
+    return product if isinstance(product, str) else JsonNode(product).text("@id") or "an unnamed product"

@@ -13,13 +13,13 @@ from functools import cache
 from importlib.resources import as_file, files
 from typing import TYPE_CHECKING, Final
 
-from quorumseal.refusal import quoted
-from quorumseal.seams.inspectors import JobSource
-from quorumseal.terminal.foreign_text import as_word
-from quorumseal.value import Value
+from quorumseal.addon_api.inspectors import JobSource
+from quorumseal.errors import quoted
+from quorumseal.frozen import Frozen
+from quorumseal.terminal.untrusted_text import as_word
 from quorumseal_addons.inspect.evidence.attestations import describe_ref, list_attestations, read_attestation
-from quorumseal_addons.inspect.evidence.document import JsonPart, UnreadableEvidenceError, read_documents
-from quorumseal_addons.inspect.evidence.report import Topic
+from quorumseal_addons.inspect.evidence.json_reader import JsonNode, UnreadableEvidenceError, read_documents
+from quorumseal_addons.inspect.evidence.report import EvidenceKind
 
 if TYPE_CHECKING:
     from sigstore.models import Bundle
@@ -51,7 +51,7 @@ class UnverifiableError(ProvenanceError):
     """This machine cannot tell what it proves."""
 
 
-class VerifiedProvenance(Value):
+class VerifiedProvenance(Frozen):
     """The build that made an artifact; only ``verify_provenance`` makes one."""
 
     about: frozenset[str]
@@ -117,11 +117,11 @@ def _unreadable(why: str) -> UnverifiableError:
     return UnverifiableError(f"this provenance cannot be verified here: {why}")
 
 
-def _read_attestations(data: bytes) -> list[JsonPart]:
+def _read_attestations(data: bytes) -> list[JsonNode]:
     if len(data) > MAX_PROVENANCE_BYTES:
         raise _unreadable(f"it has more than {MAX_PROVENANCE_BYTES} bytes")
     try:
-        found = [each for document in read_documents(data) for each in list_attestations(JsonPart(document))]
+        found = [each for document in read_documents(data) for each in list_attestations(JsonNode(document))]
     except UnreadableEvidenceError as reason:
         raise _unreadable(str(reason)) from None
     if len(found) > _MAX_ATTESTATIONS:
@@ -129,7 +129,7 @@ def _read_attestations(data: bytes) -> list[JsonPart]:
     return found
 
 
-def _verify_build(attestation: JsonPart, digests: frozenset[str], source: str) -> VerifiedProvenance:
+def _verify_build(attestation: JsonNode, digests: frozenset[str], source: str) -> VerifiedProvenance:
     issuer = ISSUERS.get(source.partition("/")[0])
     if issuer is None:
         raise _unreadable(f"the builds of {as_word(source)} have no issuer that this program knows")
@@ -164,7 +164,7 @@ def _is_ref_named(ref: str, named: str) -> bool:
 
 
 def _verify_signature(
-    attestation: JsonPart, digests: frozenset[str], issuer: str
+    attestation: JsonNode, digests: frozenset[str], issuer: str
 ) -> tuple["Bundle", frozenset[str]]:
     """Return the attestation, and which of the digests a build of this issuer signed in it."""
     try:
@@ -184,8 +184,8 @@ def _verify_signature(
         bundle = Bundle.from_json(json.dumps(attestation.fields))
         _, payload = _load_verifier().verify_dsse(bundle, OIDCIssuerV2(issuer))
         (statement,) = read_documents(payload)
-        report = read_attestation(JsonPart(statement))
-        if report.topic is not Topic.PROVENANCE:
+        report = read_attestation(JsonNode(statement))
+        if report.topic is not EvidenceKind.PROVENANCE:
             raise _unreadable("it does not say where the artifact comes from")
         return bundle, digests & report.about
     except UnverifiableError:

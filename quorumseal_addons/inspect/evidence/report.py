@@ -6,14 +6,14 @@ from datetime import datetime
 from enum import StrEnum, unique
 from typing import Final
 
-from quorumseal.value import Value
+from quorumseal.frozen import Frozen
 
 OTHER_DIGEST: Final = "another kind of digest"
 """Stands in ``about`` for files that a report names only by digests unknown here, such as SHA-1."""
 
 
 @unique
-class Topic(StrEnum):
+class EvidenceKind(StrEnum):
     """What a report is about, recognised by its content."""
 
     TESTS = "tests"
@@ -31,7 +31,7 @@ class Topic(StrEnum):
     """A form that this program doesn't know."""
 
 
-class Vulnerability(Value):
+class Vulnerability(Frozen):
     """A vulnerability that is high or critical, or an excuse for one."""
 
     names: frozenset[str]
@@ -40,10 +40,10 @@ class Vulnerability(Value):
     """Where it is and how severe; or why it does no harm."""
 
 
-class EvidenceReport(Value):
+class EvidenceReport(Frozen):
     """What one file of evidence says.  Its texts come from the file: draw them as foreign text."""
 
-    topic: Topic
+    topic: EvidenceKind
     text: str
     """One line for people."""
     passed: bool | None = None
@@ -68,7 +68,7 @@ class EvidenceReport(Value):
     """What else the same file says: one file can have several attestations."""
 
 
-class EvidenceFile(Value):
+class EvidenceFile(Frozen):
     """Evidence that a request names, as far as this machine could read it."""
 
     name: str

@@ -16,9 +16,15 @@ from typing import Final
 from quorumseal.artifacts import image_parser
 from quorumseal.artifacts.image_errors import ImageError
 from quorumseal.artifacts.image_parser import Configuration, Descriptor, Platform
-from quorumseal.value import Value, replace
-from quorumseal_addons.inspect.contents.inventory import Format
-from quorumseal_addons.inspect.formats.collection import Collection
+from quorumseal.frozen import Frozen, replace
+from quorumseal_addons.inspect.contents.inventory import ArchiveFormat
+from quorumseal_addons.inspect.formats.decompression import (
+    BoundedStream,
+    UnreadableArtifactError,
+    find_packing,
+    unpack,
+)
+from quorumseal_addons.inspect.formats.file_collector import FileCollector
 from quorumseal_addons.inspect.formats.image_layers import (
     UnpackedLayer,
     copy_file,
@@ -27,7 +33,6 @@ from quorumseal_addons.inspect.formats.image_layers import (
     stack_layer,
 )
 from quorumseal_addons.inspect.formats.tar_archive import BLOCK, is_tar, read_entries
-from quorumseal_addons.inspect.formats.unpacking import Stream, UnreadableError, find_packing, unpack
 
 _PART_OF_IMAGE: Final = re.compile(
     r"""manifest\.json | index\.json | oci-layout | repositories | config\.json | blobs/sha256/[0-9a-f]{64}
@@ -46,7 +51,7 @@ class NotAnImageError(Exception):
     """The tar is another archive: an attacker must not hide a package behind an image, or the reverse."""
 
 
-class _Blob(Value):
+class _Blob(Frozen):
     """One file of the tar."""
 
     digest: str
@@ -63,7 +68,7 @@ class _Blob(Value):
 class _SavedImage:
     """The files of the tar, by name."""
 
-    def __init__(self, stream: Stream, found: Collection) -> None:
+    def __init__(self, stream: BoundedStream, found: FileCollector) -> None:
         self.blobs, self._links = dict[str, _Blob](), dict[str, str]()
         for entry in read_entries(stream):
             name = entry.name.decode("utf-8", "replace").removeprefix("./")
@@ -74,7 +79,7 @@ class _SavedImage:
                 self.blobs[name] = blob = _read_blob(stream.read_parts(entry.size), entry.size, found)
                 # Some loaders find a blob by its name, and others by the digest of its bytes.
                 if name.startswith("blobs/") and name != blob_name(blob.digest):
-                    raise UnreadableError("one of its blobs does not have the digest in its name")
+                    raise UnreadableArtifactError("one of its blobs does not have the digest in its name")
             elif entry.is_symbolic_link and _OLDEST_FORMAT.fullmatch(name):
                 target = entry.link.decode("utf-8", "replace")
                 if not target.startswith("../") or not _PART_OF_IMAGE.fullmatch(target[3:]):
@@ -85,12 +90,14 @@ class _SavedImage:
 
     def find_blob(self, name: str) -> _Blob:
         if (blob := self.blobs.get(self._links.get(name, name))) is None:
-            raise UnreadableError("it lacks one of its parts, or names it in an unusual way")
+            raise UnreadableArtifactError("it lacks one of its parts, or names it in an unusual way")
         return blob
 
     def read_document(self, name: str) -> bytes:
         if (data := self.find_blob(name).data) is None:
-            raise UnreadableError("one of its parts should be a small, uncompressed document, but is not")
+            raise UnreadableArtifactError(
+                "one of its parts should be a small, uncompressed document, but is not"
+            )
         return data
 
     def fetch(self, descriptor: Descriptor) -> bytes:
@@ -102,22 +109,24 @@ def blob_name(digest: str) -> str:
     return "blobs/" + digest.replace(":", "/")
 
 
-def _read_blob(chunks: Iterator[bytes], size: int, found: Collection) -> _Blob:
+def _read_blob(chunks: Iterator[bytes], size: int, found: FileCollector) -> _Blob:
     def hash_on_the_way(chunks: Iterable[bytes], digest: "hashlib._Hash") -> Iterator[bytes]:
         for chunk in chunks:
             digest.update(chunk)
             yield chunk
 
     digest, diff_id = hashlib.sha256(), hashlib.sha256()
-    packed = Stream(hash_on_the_way(chunks, digest))
+    packed = BoundedStream(hash_on_the_way(chunks, digest))
     compression, layer, data = find_packing(packed.peek(BLOCK)), None, None
     unpacked = unpack(packed.read_parts(size), found.budget)
-    inner = Stream(hash_on_the_way(unpacked, diff_id) if compression else unpacked)
+    inner = BoundedStream(hash_on_the_way(unpacked, diff_id) if compression else unpacked)
     head = inner.peek(BLOCK)
     if find_packing(head) or _SKIPPABLE_ZSTD_FRAME.match(head):
-        raise UnreadableError("one of its parts is compressed in a way that only some runtimes undo")
+        raise UnreadableArtifactError("one of its parts is compressed in a way that only some runtimes undo")
     if is_tar(head) or (head and not any(head)):  # Builders write empty layers, which are all zeros.
-        files = Collection(Format.IMAGE, found.budget, found.sought, with_git_digests=found.with_git_digests)
+        files = FileCollector(
+            ArchiveFormat.IMAGE, found.budget, found.sought, with_git_digests=found.with_git_digests
+        )
         layer = read_layer(inner, files)
     elif not compression and size <= image_parser.MAX_MANIFEST_BYTES:
         data = inner.read(size)
@@ -134,13 +143,13 @@ def _read_blob(chunks: Iterator[bytes], size: int, found: Collection) -> _Blob:
     )
 
 
-def read_image(stream: Stream, found: Collection) -> None:
+def read_image(stream: BoundedStream, found: FileCollector) -> None:
     """Add the files that a container sees, and the settings with which it starts."""
     saved = _SavedImage(stream, found)
     try:
         configuration, layers = _choose_image(saved, found.settings)
     except ImageError as error:
-        raise UnreadableError(error.reason) from None
+        raise UnreadableArtifactError(error.reason) from None
     labels = {f"label {name}": text for name, text in configuration.labels.items()}
     found.settings |= configuration.settings | labels
     if configuration.platform:
@@ -150,11 +159,11 @@ def read_image(stream: Stream, found: Collection) -> None:
         return
     # A runtime that already has a layer with a declared diff ID uses that layer, and not the one in the tar.
     if configuration.diff_ids != tuple(blob.diff_id for blob in layers):
-        raise UnreadableError("its layers do not have the digests that its configuration declares")
+        raise UnreadableArtifactError("its layers do not have the digests that its configuration declares")
     listed_modes = dict[str, str]()
     for blob in layers:
         if blob.layer is None:
-            raise UnreadableError("one of its layers is not a tar archive")
+            raise UnreadableArtifactError("one of its layers is not a tar archive")
         stack_layer(blob.layer, found, listed_modes)
 
 
@@ -170,7 +179,7 @@ def _choose_image(saved: _SavedImage, settings: dict[str, str]) -> tuple[Configu
         # Without manifest.json, Docker loads its oldest format.
         has_oldest_format = any(name == "repositories" or name.endswith("/json") for name in saved.blobs)
         if (docker or has_oldest_format) and not (docker and _is_same_image(docker, platform)):
-            raise UnreadableError("its two manifests disagree, so that runtimes see different images")
+            raise UnreadableArtifactError("its two manifests disagree, so that runtimes see different images")
     elif docker:
         configuration, layers = image_parser.read_configuration(docker[0]), docker[1]
     else:
@@ -197,10 +206,12 @@ def _read_index(saved: _SavedImage, names: set[str]) -> Platform:
         data, media_type = image_parser.fetch_checked(entries[0], saved.fetch), entries[0].media_type
     image = image_parser.read_image(data, media_type, saved.fetch)
     if len(image.platforms) != 1:
-        raise UnreadableError(f"it holds {len(image.platforms)} images, and this program compares one")
+        raise UnreadableArtifactError(
+            f"it holds {len(image.platforms)} images, and this program compares one"
+        )
     statements = {statement.digest for statement in image.attestations}  # Docker omits those it never pulled.
     if not all(blob.is_statement for blob in saved.blobs.values() if blob.digest in statements):
-        raise UnreadableError(image_parser.FALSE_ATTESTATION)
+        raise UnreadableArtifactError(image_parser.FALSE_ATTESTATION)
     (platform,) = image.platforms
     others = {
         f"layout annotation {name}": text for name, text in annotations if name not in _NAME_ANNOTATIONS
@@ -212,9 +223,11 @@ def _find_layer(saved: _SavedImage, layer: Descriptor) -> _Blob:
     blob = saved.find_blob(blob_name(layer.digest))
     compression = image_parser.LAYER_COMPRESSIONS.get(layer.media_type, blob.compression)
     if (blob.size, blob.compression) != (layer.size, compression):
-        raise UnreadableError("one of its layers does not have the declared size and compression")
+        raise UnreadableArtifactError("one of its layers does not have the declared size and compression")
     if any(name.startswith(_LAZY_PULLING) for name, _ in layer.annotations):
-        raise UnreadableError("one of its layers has a second list of files, which some runtimes use instead")
+        raise UnreadableArtifactError(
+            "one of its layers has a second list of files, which some runtimes use instead"
+        )
     return blob
 
 
@@ -223,7 +236,7 @@ def _read_docker_manifest(saved: _SavedImage, names: set[str]) -> tuple[bytes, l
     if not isinstance(images, list):
         raise NotAnImageError
     if len(images) != 1:
-        raise UnreadableError(f"it holds {len(images)} images, and this program compares one")
+        raise UnreadableArtifactError(f"it holds {len(images)} images, and this program compares one")
     image = image_parser.read_object(images[0], "Config", "Layers", "RepoTags", "LayerSources")
     for source in image_parser.read_object(image.get("LayerSources") or {}).values():
         image_parser.read_descriptor(source)  # This refuses a layer that is on another server.
@@ -232,14 +245,14 @@ def _read_docker_manifest(saved: _SavedImage, names: set[str]) -> tuple[bytes, l
     return saved.read_document(str(image.get("Config"))), layers
 
 
-def _add_artifact(layers: Sequence[_Blob], found: Collection) -> None:
+def _add_artifact(layers: Sequence[_Blob], found: FileCollector) -> None:
     """Add the blobs of an artifact side by side: its tools pick one by media type, and do not stack them."""
     for number, blob in enumerate(layers, 1):
         if blob.data is not None:
             found.add_file(f"layer {number}", blob.size, [blob.data])
             continue
         if blob.layer is None or blob.layer.whiteouts or blob.layer.opaque_folders:
-            raise UnreadableError("one of its layers is neither a plain tar archive nor a small file")
+            raise UnreadableArtifactError("one of its layers is neither a plain tar archive nor a small file")
         folder = f"layer {number}" if len(layers) > 1 else ""
         for name in blob.layer.found.files:
             copy_file(blob.layer.found, name, found, join(folder, name))
@@ -249,7 +262,7 @@ def _add_artifact(layers: Sequence[_Blob], found: Collection) -> None:
         copy_observations(blob.layer.found, found)
 
 
-def check_is_no_image(stream: Stream, found: Collection) -> None:
+def check_is_no_image(stream: BoundedStream, found: FileCollector) -> None:
     """Refuse a tar that was read as a plain archive if a runtime could load an image from it.
 
     Runtimes ignore additional files, so one such file would otherwise keep the layers from being inspected.
@@ -260,10 +273,12 @@ def check_is_no_image(stream: Stream, found: Collection) -> None:
     )
     has_oldest_format = "repositories" in names or any(map(_OLDEST_FORMAT.fullmatch, names))
     if has_layout or has_oldest_format or ("manifest.json" in names and _has_docker_manifest(stream, found)):
-        raise UnreadableError("runtimes can load an image from it, but it is not laid out like a saved image")
+        raise UnreadableArtifactError(
+            "runtimes can load an image from it, but it is not laid out like a saved image"
+        )
 
 
-def _has_docker_manifest(stream: Stream, found: Collection) -> bool:
+def _has_docker_manifest(stream: BoundedStream, found: FileCollector) -> bool:
     """Return whether ``manifest.json`` could be a list. In web applications, it is an object."""
     for entry in read_entries(stream):
         if found.read_name(entry.name) == "manifest.json":

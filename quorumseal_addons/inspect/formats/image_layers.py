@@ -13,9 +13,9 @@ from posixpath import basename, dirname, join
 from typing import Final
 
 from quorumseal_addons.inspect.contents.inventory import USUAL_FOLDER_MODE
-from quorumseal_addons.inspect.formats.collection import Collection
+from quorumseal_addons.inspect.formats.decompression import BoundedStream, UnreadableArtifactError
+from quorumseal_addons.inspect.formats.file_collector import FileCollector
 from quorumseal_addons.inspect.formats.tar_archive import TarEntry, add_entry, read_entries
-from quorumseal_addons.inspect.formats.unpacking import Stream, UnreadableError
 
 _WHITEOUT: Final = ".wh."
 _OPAQUE: Final = ".wh..wh..opq"
@@ -26,7 +26,7 @@ _KO_LINK, _KO_FOLDER, _KO_TARGET = "var/run", "var/run/ko/", "run/ko/"
 class UnpackedLayer:
     """One layer: its own files, and what it removes from the layers below."""
 
-    def __init__(self, found: Collection) -> None:
+    def __init__(self, found: FileCollector) -> None:
         self.found = found
         self.implied_folders = set[str]()
         """The folders that had no entry yet when something was put into them, at any depth."""
@@ -36,7 +36,7 @@ class UnpackedLayer:
 
 def _check_unambiguous(is_unambiguous: object, what: str) -> None:
     if not is_unambiguous:
-        raise UnreadableError(f"one of its layers has {what}, which runtimes unpack differently")
+        raise UnreadableArtifactError(f"one of its layers has {what}, which runtimes unpack differently")
 
 
 def _list_parents(name: str) -> Iterator[str]:
@@ -44,7 +44,7 @@ def _list_parents(name: str) -> Iterator[str]:
         yield name
 
 
-def read_layer(stream: Stream, found: Collection) -> UnpackedLayer:
+def read_layer(stream: BoundedStream, found: FileCollector) -> UnpackedLayer:
     """Read a layer into the empty collection ``found``."""
     layer, headers = UnpackedLayer(found), dict[str, TarEntry]()
     for entry in read_entries(stream):
@@ -83,7 +83,7 @@ def _check_hard_link(link: TarEntry, target: TarEntry | None) -> None:
     _check_unambiguous(is_same, "a hard link with other permissions than its file")
 
 
-def stack_layer(layer: UnpackedLayer, found: Collection, listed_modes: dict[str, str]) -> None:
+def stack_layer(layer: UnpackedLayer, found: FileCollector, listed_modes: dict[str, str]) -> None:
     """Apply a layer to the files of the layers below it.
 
     ``listed_modes`` collects the last mode that any layer gave each folder, even if the folder is gone.
@@ -109,7 +109,7 @@ def stack_layer(layer: UnpackedLayer, found: Collection, listed_modes: dict[str,
     copy_observations(layer.found, found)
 
 
-def copy_file(source: Collection, name: str, target: Collection, new_name: str) -> None:
+def copy_file(source: FileCollector, name: str, target: FileCollector, new_name: str) -> None:
     target.budget.check_time()
     target.remove(new_name)
     target.files[new_name] = source.files[name]
@@ -119,7 +119,7 @@ def copy_file(source: Collection, name: str, target: Collection, new_name: str) 
         target.unread.add(new_name)
 
 
-def copy_observations(source: Collection, target: Collection) -> None:
+def copy_observations(source: FileCollector, target: FileCollector) -> None:
     target.addresses |= source.addresses
     target.abilities |= source.abilities
     target.outside |= source.outside
@@ -135,7 +135,7 @@ def _list_removed(layer: UnpackedLayer, files: Mapping[str, object]) -> list[str
     return [name for name in files if name in layer.whiteouts or is_emptied[dirname(name)]]
 
 
-def _is_ko_data(layer: UnpackedLayer, lower: Collection) -> bool:
+def _is_ko_data(layer: UnpackedLayer, lower: FileCollector) -> bool:
     """Return whether a layer only adds new files to ``/var/run/ko``, as the builder ko does.
 
     In most base images ``/var/run`` is a link to ``/run``, so these files are listed in both folders.

@@ -13,7 +13,7 @@ from collections.abc import Collection, Iterable
 from typing import Final
 from unicodedata import normalize
 
-from quorumseal_addons.inspect.formats.unpacking import AmbiguousArchiveError
+from quorumseal_addons.inspect.formats.decompression import AmbiguousArchiveError
 
 _WHEEL_FOLDER: Final = re.compile(r"\A([^/-]*)[^/]*(\.(?:dist-info|data))(?=/|\Z)")
 _WHEEL_LIBRARY: Final = re.compile(r"[^/]*\.data/(?:purelib|platlib)/(.+)", re.DOTALL)

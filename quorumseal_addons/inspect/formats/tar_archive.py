@@ -13,9 +13,13 @@ from functools import lru_cache
 from typing import Final
 from urllib.parse import quote
 
-from quorumseal.value import Value, replace
-from quorumseal_addons.inspect.formats.collection import Collection, decode_name
-from quorumseal_addons.inspect.formats.unpacking import AmbiguousArchiveError, Stream, UnreadableError
+from quorumseal.frozen import Frozen, replace
+from quorumseal_addons.inspect.formats.decompression import (
+    AmbiguousArchiveError,
+    BoundedStream,
+    UnreadableArtifactError,
+)
+from quorumseal_addons.inspect.formats.file_collector import FileCollector, decode_name
 
 BLOCK: Final = 512
 CONTROL_FOLDER: Final = "DEBIAN"
@@ -57,7 +61,7 @@ _ROOT_IN_FOLDER: Final = re.compile(rb"[^/]*/(?://|/?\\|/?[A-Za-z]:(?!:))")
 _NOT_PLAIN: Final = "it has an entry that installers read differently"
 
 
-class TarEntry(Value):
+class TarEntry(Frozen):
     """One header of a tar, with what its extended headers say."""
 
     name: bytes
@@ -149,7 +153,7 @@ def _text(field: bytes) -> bytes:
     return text
 
 
-def read_tar(stream: Stream, found: Collection, *, below: str = "") -> None:
+def read_tar(stream: BoundedStream, found: FileCollector, *, below: str = "") -> None:
     """Add all files; ``below`` is a folder for them."""
     begins_with_dot, npm_names, short_names = set[bool](), set[bytes](), list[bytes]()
     for entry in read_entries(stream):
@@ -185,13 +189,15 @@ def _check_short_names(short_names: list[bytes], npm_names: set[bytes]) -> None:
     """
     is_npm = b"package.json" in npm_names or any(b"package.json" in name.lower() for name in short_names)
     if is_npm and short_names:
-        raise UnreadableError(
+        raise UnreadableArtifactError(
             "npm may install one of its files under another name. "
             "Reject it, and ask for ASCII names, or for short names packed by npm pack"
         )
 
 
-def add_entry(stream: Stream, found: Collection, entry: TarEntry, name: str, *, below: str = "") -> None:
+def add_entry(
+    stream: BoundedStream, found: FileCollector, entry: TarEntry, name: str, *, below: str = ""
+) -> None:
     """Add one file or link, under a name that was checked."""
     mode = entry.describe_mode(with_owner=found.in_system)
     found.budget.spend_name(mode)
@@ -206,7 +212,7 @@ def add_entry(stream: Stream, found: Collection, entry: TarEntry, name: str, *, 
         found.add_link(name, _DEVICES[entry.kind], mode=mode)
 
 
-def read_entries(stream: Stream) -> Iterator[TarEntry]:
+def read_entries(stream: BoundedStream) -> Iterator[TarEntry]:
     """Yield every entry; the caller may read its bytes from the stream, or none."""
     extended, kinds = dict[bytes, bytes](), b""
     while any(block := stream.read(BLOCK)):
@@ -223,11 +229,11 @@ def read_entries(stream: Stream) -> Iterator[TarEntry]:
         else:
             extended, kinds = extended | said, kinds + header.kind
     if kinds or len(block) % BLOCK:
-        raise UnreadableError("it is cut off")
+        raise UnreadableArtifactError("it is cut off")
     _check_nothing_follows(stream)
 
 
-def _yield_and_skip(stream: Stream, entry: TarEntry) -> Iterator[TarEntry]:
+def _yield_and_skip(stream: BoundedStream, entry: TarEntry) -> Iterator[TarEntry]:
     before = stream.position
     yield entry
     end = before + -(-entry.size // BLOCK) * BLOCK
@@ -238,9 +244,9 @@ def _yield_and_skip(stream: Stream, entry: TarEntry) -> Iterator[TarEntry]:
 def _read_header(block: bytes) -> TarEntry:
     """Return what one block says by itself."""
     if len(block) < BLOCK:
-        raise UnreadableError("it is cut off")
+        raise UnreadableArtifactError("it is cut off")
     if not _has_checksum(block):
-        raise UnreadableError("it is damaged")
+        raise UnreadableArtifactError("it is damaged")
     fields = _HEADER.unpack(block)
     name, mode, user_id, group_id, size, time, _, kind, link, form = fields[:10]
     user, group, major, minor, prefix, rest = fields[10:]
@@ -292,12 +298,12 @@ def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bo
     )
 
 
-def _read_padded(stream: Stream, size: int) -> bytes:
+def _read_padded(stream: BoundedStream, size: int) -> bytes:
     if size > _MAX_HEADER_BYTES:
-        raise UnreadableError("it has a header larger than any honest one")
+        raise UnreadableArtifactError("it has a header larger than any honest one")
     data = stream.read(-(-size // BLOCK) * BLOCK)
     if len(data) < size:
-        raise UnreadableError("it is cut off")
+        raise UnreadableArtifactError("it is cut off")
     _check_plain(size and not any(data[size:]))  # Python reads on into the padding
     return data[:size]
 
@@ -311,7 +317,7 @@ def _read_extended(kind: bytes, data: bytes) -> dict[bytes, bytes]:
     while at < len(data):
         length = _RECORD_LENGTH.match(data, at)
         if length is None or (at := at + int(length[1])) > len(data):
-            raise UnreadableError("it is damaged")
+            raise UnreadableArtifactError("it is damaged")
         record = data[length.end() : at]
         key, _, value = record[:-1].partition(b"=")
         _check_plain(_RECORD.fullmatch(record) and key not in said)
@@ -319,7 +325,7 @@ def _read_extended(kind: bytes, data: bytes) -> dict[bytes, bytes]:
     return said
 
 
-def _check_nothing_follows(stream: Stream) -> None:
+def _check_nothing_follows(stream: BoundedStream) -> None:
     """Refuse files after the end: some installers stop there, and others go on."""
     while data := stream.read_up_to(1 << 20):
         if bytes(data).strip(b"\0"):

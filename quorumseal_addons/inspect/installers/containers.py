@@ -7,9 +7,9 @@ from collections.abc import Iterator
 from typing import Final
 
 from quorumseal.artifacts.image_parser import ARTIFACT_TYPE
-from quorumseal_addons.inspect.contents.inventory import Format, Inventory
-from quorumseal_addons.inspect.installers.autostart import Autostart
+from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
 from quorumseal_addons.inspect.installers.debian import find_started_files
+from quorumseal_addons.inspect.installers.execution_hooks import ExecutionHook
 
 _LOADS_CODE: Final = re.compile(
     r"LD_\w+|GCONV_PATH|BASH_ENV|ENV|PROMPT_COMMAND|\w*(?:_OPTIONS|OPTS?|STARTUP\w*|PROFILER\w*)"
@@ -37,7 +37,7 @@ def _variables(inventory: Inventory) -> dict[str, str]:
     return {name: value for name, _, value in (word.partition("=") for word in words)}
 
 
-def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
+def find_autostarts(inventory: Inventory) -> Iterator[ExecutionHook]:
     settings = inventory.settings
     starts = " ".join(filter(None, (settings.get("Entrypoint"), settings.get("Cmd"))))
     for place, when, command in (
@@ -46,12 +46,12 @@ def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
         ("OnBuild", "when other images are built from it", settings.get("OnBuild")),
     ):
         if command:
-            yield Autostart(place=place, when=when, command=command)
+            yield ExecutionHook(place=place, when=when, command=command)
     for name, value in _variables(inventory).items():
         if _LOADS_CODE.fullmatch(name):
-            yield Autostart(place=name, when="inside the programs in it", command=value)
+            yield ExecutionHook(place=name, when="inside the programs in it", command=value)
 
-    if inventory.format is Format.IMAGE:
+    if inventory.format is ArchiveFormat.IMAGE:
         yield from find_started_files(inventory)
 
 

@@ -5,8 +5,8 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
-from quorumseal_addons.inspect.contents.inventory import Format, Inventory, has_contents
-from quorumseal_addons.inspect.installers.autostart import Autostart
+from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory, has_contents
+from quorumseal_addons.inspect.installers.execution_hooks import ExecutionHook
 from quorumseal_addons.inspect.installers.linux_system import ON_REQUEST, find_start_time
 
 _SCRIPTS: Final = ("preinst", "postinst", "prerm", "postrm", "config")
@@ -18,19 +18,19 @@ _COMMAND: Final = re.compile(r"(?:usr/(?:local/)?)?s?bin/[^/]+")
 _LIBRARY_VERSION: Final = re.compile(r"(?<![\d.])[\d.]++[a-z]?(?:t64)?(?=-|$)")
 
 
-def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
+def find_autostarts(inventory: Inventory) -> Iterator[ExecutionHook]:
     """Yield maintainer scripts, and the files that the system runs or obeys by itself."""
     for name in _SCRIPTS:
         if (text := inventory.texts.get(f"DEBIAN/{name}")) is not None:
             when = "as administrator, when it is installed or removed"
-            yield Autostart(place=name, when=when, script=text)
-    if inventory.format is Format.DEBIAN:
+            yield ExecutionHook(place=name, when=when, script=text)
+    if inventory.format is ArchiveFormat.DEBIAN:
         yield from find_started_files(inventory, inventory.texts.get("DEBIAN/postinst", ""))
 
 
-def find_started_files(inventory: Inventory, postinst: str = "") -> Iterator[Autostart]:
+def find_started_files(inventory: Inventory, postinst: str = "") -> Iterator[ExecutionHook]:
     """Yield the files that a system runs or obeys by itself.  A service starts if ``postinst`` names it."""
-    in_container = inventory.format is Format.IMAGE
+    in_container = inventory.format is ArchiveFormat.IMAGE
     words = set(re.findall(r"[\w-]+", postinst))
     for name, file in inventory.files.items():
         as_folder = [f"{name}/x"] if file.link else []  # a link can replace a whole folder, as etc/cron.d
@@ -40,7 +40,7 @@ def find_started_files(inventory: Inventory, postinst: str = "") -> Iterator[Aut
             waits = when == ON_REQUEST and service is not None and service[0] not in words
             text = inventory.texts.get(name, file.link)
             script = "" if "\0" in text else text  # a program: people can't read how it changed
-            yield Autostart(place=name, when=when, script=script, is_on_request=waits)
+            yield ExecutionHook(place=name, when=when, script=script, is_on_request=waits)
 
 
 def find_needed_packages(inventory: Inventory) -> dict[str, str]:
@@ -64,7 +64,7 @@ def list_followed_links(old: Inventory, new: Inventory) -> Iterator[str]:
 
     It does so where the new release has a folder, whose files then go where the link leads, or a conffile.
     """
-    if new.format is not Format.DEBIAN:
+    if new.format is not ArchiveFormat.DEBIAN:
         return
     entries, conffiles = sorted([*new.files, *new.folders]), new.texts.get("DEBIAN/conffiles", "")
     for name, file in old.files.items():
@@ -76,6 +76,6 @@ def list_followed_links(old: Inventory, new: Inventory) -> Iterator[str]:
 
 def find_commands(inventory: Inventory) -> set[str]:
     """Return the commands by their places: one may go before a command of the system, which dpkg runs."""
-    if inventory.format is not Format.DEBIAN:
+    if inventory.format is not ArchiveFormat.DEBIAN:
         return set()
     return set(filter(_COMMAND.fullmatch, inventory.files))

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from quorumseal_addons.inspect.contents.inventory import Inventory
-from quorumseal_addons.inspect.installers.autostart import AS_PLUGIN, Autostart
+from quorumseal_addons.inspect.installers.execution_hooks import AS_PLUGIN, ExecutionHook
 
 _AGENTS: Final = ("Premain-Class", "Agent-Class", "Launcher-Agent-Class")
 _PROCESSOR: Final = "javax.annotation.processing.Processor"
@@ -22,13 +22,13 @@ def _manifest(inventory: Inventory) -> dict[str, str]:
     return {name.strip().lower(): value.strip() for name, _, value in lines}
 
 
-def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
+def find_autostarts(inventory: Inventory) -> Iterator[ExecutionHook]:
     manifest = _manifest(inventory)
     for name in _AGENTS:
         if command := manifest.get(name.lower()):
-            yield Autostart(place=name, when="inside other programs, as their agent", command=command)
+            yield ExecutionHook(place=name, when="inside other programs, as their agent", command=command)
     if command := manifest.get("main-class"):
-        yield Autostart(place="Main-Class", when="when the jar is started", command=command)
+        yield ExecutionHook(place="Main-Class", when="when the jar is started", command=command)
     for path, text in inventory.texts.items():
         if not path.startswith(("META-INF/services/", "META-INF/spring")):
             continue
@@ -37,7 +37,7 @@ def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
         for line in text.splitlines():
             if name := line.partition("#")[0].strip(" \t,\\"):
                 when = "inside the compiler of programs that use it" if is_processor else AS_PLUGIN
-                yield Autostart(place=f"{service}: {name}", when=when, is_on_request=not is_processor)
+                yield ExecutionHook(place=f"{service}: {name}", when=when, is_on_request=not is_processor)
 
 
 def find_needed_packages(inventory: Inventory) -> dict[str, str]:

@@ -9,9 +9,9 @@ from posixpath import normpath
 from typing import Final
 
 from quorumseal_addons.inspect.contents.inventory import Inventory
-from quorumseal_addons.inspect.installers.autostart import (
+from quorumseal_addons.inspect.installers.execution_hooks import (
     AT_INSTALLATION,
-    Autostart,
+    ExecutionHook,
     as_object,
     read_object,
 )
@@ -48,18 +48,18 @@ def find_unreadable_manifests(inventory: Inventory) -> tuple[str, ...]:
     )
 
 
-def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
+def find_autostarts(inventory: Inventory) -> Iterator[ExecutionHook]:
     for folder, manifest in _manifests(inventory):
         scripts = as_object(manifest.get("scripts"))
         for name in _INSTALL_SCRIPTS:
             if command := scripts.get(name):
                 others = "\n".join(_find_called_scripts(str(command), scripts))
-                yield Autostart(
+                yield ExecutionHook(
                     place=folder + name, when=AT_INSTALLATION, command=str(command), script=others
                 )
         if f"{folder}binding.gyp" in inventory.files:
             is_called = scripts.get("preinstall") or scripts.get("install")  # an empty one calls nothing
-            yield Autostart(
+            yield ExecutionHook(
                 place=f"{folder}binding.gyp",
                 when=AT_INSTALLATION,
                 command="" if is_called else "node-gyp rebuild",
@@ -69,7 +69,7 @@ def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
     events = extension.get("activationEvents")
     for event in events if isinstance(events, list) else ():
         if event in ("*", "onStartupFinished"):
-            yield Autostart(
+            yield ExecutionHook(
                 place=event, when="whenever the editor starts", command=str(extension.get("main"))
             )
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from quorumseal_addons.inspect.contents.inventory import Inventory
-from quorumseal_addons.inspect.installers.autostart import AS_PLUGIN, Autostart, as_object
+from quorumseal_addons.inspect.installers.execution_hooks import AS_PLUGIN, ExecutionHook, as_object
 
 _INSTALLED: Final = r"(?:[^/]*\.data/(?:purelib|platlib)/|[^/]*\.data/data/.*/site-packages/)?"
 _AT_START: Final = re.compile(
@@ -48,20 +48,20 @@ _RISKY: Final = re.compile(
 """What a setup.py needs to do harm; others of its lines change in many releases."""
 
 
-def find_autostarts(inventory: Inventory) -> Iterator[Autostart]:
+def find_autostarts(inventory: Inventory) -> Iterator[ExecutionHook]:
     for name in inventory.files:
         text = inventory.texts.get(name, "")
         if _AT_START.fullmatch(name) or (name.endswith(".pth") and _IMPORT_LINE.search(text)):
-            yield Autostart(place=name, when="whenever Python starts", command=text.strip())
+            yield ExecutionHook(place=name, when="whenever Python starts", command=text.strip())
     if (source := inventory.texts.get("setup.py")) is not None:
         script = "\n".join(sorted(filter(None, map("".join, _RISKY.findall(source)))))
-        yield Autostart(place="setup.py", when=_FROM_SOURCE, script=script)
+        yield ExecutionHook(place="setup.py", when=_FROM_SOURCE, script=script)
     yield from _find_build_hooks(inventory)
     if settings := "\n".join(_list_build_settings(inventory)):
-        yield Autostart(place="build settings", when=_FROM_SOURCE, script=settings, is_on_request=True)
+        yield ExecutionHook(place="build settings", when=_FROM_SOURCE, script=settings, is_on_request=True)
     for group, name, target in _entry_points(inventory):
         if group not in ("console_scripts", "gui_scripts"):
-            yield Autostart(place=f"{group}: {name} = {target}", when=AS_PLUGIN, is_on_request=True)
+            yield ExecutionHook(place=f"{group}: {name} = {target}", when=AS_PLUGIN, is_on_request=True)
 
 
 def _entry_points(inventory: Inventory) -> Iterator[tuple[str, str, str]]:
@@ -121,23 +121,23 @@ def _list_texts(value: object) -> list[str]:
     return [each for each in parts if isinstance(each, str)]
 
 
-def _find_build_hooks(inventory: Inventory) -> Iterator[Autostart]:
+def _find_build_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
     """Yield the settings by which a build runs code of the source distribution, besides its setup.py."""
     project = _read_project(inventory)
     build = as_object(project.get("build-system"))
     if folder := " ".join(_list_texts(build.get("backend-path"))):
         module = " ".join(_list_texts(build.get("build-backend"))).partition(":")[0].replace(".", "/")
-        yield Autostart(place="build-backend", when=_FROM_SOURCE, command=f"{folder}/{module}.py")
+        yield ExecutionHook(place="build-backend", when=_FROM_SOURCE, command=f"{folder}/{module}.py")
     waiting: list[tuple[str, object]] = [("tool", project.get("tool"))]
     while waiting:
         place, value = waiting.pop()
         if _BUILD_HOOK.fullmatch(place):
             command = " ".join(_list_texts(value)) or "hatch_build.py"
-            yield Autostart(place=place, when=_FROM_SOURCE, command=command)
+            yield ExecutionHook(place=place, when=_FROM_SOURCE, command=command)
         elif place.count(".") < _MAX_HOOK_DEPTH:
             waiting += ((f"{place}.{name}", each) for name, each in as_object(value).items())
     for name, value in _SETTINGS_HOOK.findall(inventory.texts.get("setup.cfg", "")):
-        yield Autostart(place=f"setup.cfg: {name}", when=_FROM_SOURCE, command=" ".join(value.split()))
+        yield ExecutionHook(place=f"setup.cfg: {name}", when=_FROM_SOURCE, command=" ".join(value.split()))
 
 
 def _list_build_settings(inventory: Inventory) -> Iterator[str]:

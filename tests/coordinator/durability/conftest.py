@@ -4,11 +4,11 @@ from contextlib import ExitStack
 
 import pytest
 
-from tests.coordinator.durability.site import Site
-from tests.stage.team import Team
+from tests.coordinator.durability.cluster import CoordinatorCluster
+from tests.harness.process_org import ProcessOrg
 
 
 @pytest.fixture
-def site(team: Team, database_url: str) -> Iterator[Site]:
+def site(team: ProcessOrg, database_url: str) -> Iterator[CoordinatorCluster]:
     with ExitStack() as stack:
-        yield Site(team, database_url, stack)
+        yield CoordinatorCluster(team, database_url, stack)

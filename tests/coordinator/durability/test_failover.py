@@ -11,18 +11,18 @@ import psycopg
 import pytest
 from sqlalchemy import make_url
 
-from coordinator.log.rewind_detector import find_rewind
+from coordinator.log.rollback_detector import find_rewind
 from coordinator.process.clock import LogClock
 from coordinator.publication.documents import StatusSigner
 from coordinator.server.coordinator import running
 from coordinator.storage.sessions import WRITER_LOCK
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Writer
-from quorumseal.value import replace
-from tests.stage.cluster import Cluster, running_cluster, running_pooler
-from tests.stage.console import FOLDER, set_up_founded, settings, type_in
-from tests.stage.desk import Desk, eventually, refuses
-from tests.stage.keys import key
+from quorumseal.frozen import replace
+from tests.harness.cluster import Cluster, running_cluster, running_pooler
+from tests.harness.database_org import DatabaseOrg, eventually, refuses
+from tests.harness.keys import key
+from tests.harness.operator_cli import FOLDER, set_up_founded, settings, type_in
 
 pytestmark = pytest.mark.slow
 CANCEL_WAITS = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
@@ -37,15 +37,15 @@ def cluster() -> Iterator[Cluster]:
 
 
 @pytest.fixture
-def replicated(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Desk]:
+def replicated(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[DatabaseOrg]:
     """A coordinator on the cluster.  No witness calls it unless the test says so."""
     monkeypatch.setattr("coordinator.writer.writer._TICK_SECONDS", 0.05)
-    desk = Desk(cluster.url, tmp_path)
+    desk = DatabaseOrg(cluster.url, tmp_path)
     yield desk
     desk.stop()
 
 
-def keep_only(survivor: str, desk: Desk, cluster: Cluster) -> None:
+def keep_only(survivor: str, desk: DatabaseOrg, cluster: Cluster) -> None:
     """Leave one process that knows the log: the writer, or a standby that has never served.
 
     The standby stays one because another session takes the writer's lock until the server stops.
@@ -91,7 +91,7 @@ def fail_over(cluster: Cluster, writer: Writer) -> None:
 
 @for_both_roles
 def test_failovers_with_synchronous_replication_need_no_witness(
-    cluster: Cluster, replicated: Desk, survivor: str
+    cluster: Cluster, replicated: DatabaseOrg, survivor: str
 ) -> None:
     cluster.replicate_synchronously()
     replicated.release()
@@ -103,7 +103,7 @@ def test_failovers_with_synchronous_replication_need_no_witness(
 
 
 def test_no_coordinator_exits_while_it_reaches_a_replica_that_is_not_yet_promoted(
-    cluster: Cluster, replicated: Desk
+    cluster: Cluster, replicated: DatabaseOrg
 ) -> None:
     writers = replicated.writer, replicated.start(has_mark=False)
     cluster.crash_primary()
@@ -115,7 +115,7 @@ def test_no_coordinator_exits_while_it_reaches_a_replica_that_is_not_yet_promote
 
 
 def test_each_asynchronous_failover_waits_for_new_answers_from_the_witnesses(
-    cluster: Cluster, replicated: Desk
+    cluster: Cluster, replicated: DatabaseOrg
 ) -> None:
     for version in ("1.0", "2.0"):
         stored = "SELECT replay_lsn = pg_current_wal_lsn() FROM pg_stat_replication"
@@ -130,7 +130,7 @@ def test_each_asynchronous_failover_waits_for_new_answers_from_the_witnesses(
 
 @for_both_roles
 def test_a_running_coordinator_detects_a_point_in_time_recovery(
-    cluster: Cluster, replicated: Desk, survivor: str
+    cluster: Cluster, replicated: DatabaseOrg, survivor: str
 ) -> None:
     cluster.replicate_synchronously()
     backup = cluster.take_base_backup()
@@ -147,7 +147,7 @@ def test_a_running_coordinator_detects_a_point_in_time_recovery(
 
 
 def test_a_coordinator_that_starts_after_a_point_in_time_recovery_waits_despite_its_restored_mark(
-    cluster: Cluster, replicated: Desk
+    cluster: Cluster, replicated: DatabaseOrg
 ) -> None:
     cluster.replicate_synchronously()
     backup, mark = cluster.take_base_backup(), replicated.mark.read_bytes()
@@ -161,13 +161,13 @@ def test_a_coordinator_that_starts_after_a_point_in_time_recovery_waits_despite_
 
 
 def test_a_log_is_served_only_after_a_write_has_reached_the_replica(
-    cluster: Cluster, replicated: Desk, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, replicated: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster.replicate_synchronously()
     replicated.stop()
     cluster.stop_replica()
     with monkeypatch.context() as patch:
-        patch.setattr("coordinator.storage.writer_session.GIVE_UP_SECONDS", 1)
+        patch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 1)
         writer = replicated.start()
         assert (writer.is_serving, writer.head) == (False, None)
     cluster.add_replica()
@@ -175,10 +175,10 @@ def test_a_log_is_served_only_after_a_write_has_reached_the_replica(
 
 
 def test_a_commit_whose_wait_for_the_replica_is_canceled_is_not_acknowledged(
-    cluster: Cluster, replicated: Desk, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, replicated: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The only sign of the cancellation is a warning, which this server is configured not to send."""
-    monkeypatch.setattr("coordinator.storage.writer_session._HEARTBEAT_SECONDS", 1000)
+    monkeypatch.setattr("coordinator.storage.writer_lock._HEARTBEAT_SECONDS", 1000)
     cluster.query("ALTER SYSTEM SET client_min_messages = error")
     cluster.replicate_synchronously()
     cluster.stop_replica()
@@ -191,12 +191,12 @@ def test_a_commit_whose_wait_for_the_replica_is_canceled_is_not_acknowledged(
 
 @pytest.mark.parametrize("are_waits_canceled", [False, True])
 def test_an_idle_writer_stops_signing_once_its_primary_has_lost_the_replica(
-    cluster: Cluster, replicated: Desk, monkeypatch: pytest.MonkeyPatch, are_waits_canceled: bool
+    cluster: Cluster, replicated: DatabaseOrg, monkeypatch: pytest.MonkeyPatch, are_waits_canceled: bool
 ) -> None:
     """The replica may have been promoted, and another coordinator may have logged a revocation there."""
     cluster.replicate_synchronously()
     replicated.release()
-    monkeypatch.setattr("coordinator.storage.writer_session.GIVE_UP_SECONDS", 3)
+    monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 3)
     cluster.stop_replica()
 
     with psycopg.connect(cluster.url, autocommit=True) as admin:
@@ -215,7 +215,7 @@ def test_an_idle_writer_stops_signing_once_its_primary_has_lost_the_replica(
 
 
 def test_a_writer_leaves_a_former_primary_that_still_has_a_replica(
-    cluster: Cluster, replicated: Desk, monkeypatch: pytest.MonkeyPatch
+    cluster: Cluster, replicated: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As after a change in DNS, open connections stay where they are, and new ones reach the new primary."""
     cluster.replicate_synchronously()
@@ -253,7 +253,7 @@ def test_a_standby_does_not_take_over_on_a_former_primary(
 
 @pytest.mark.parametrize("new_connections", ["hang", "fail"])
 def test_a_writer_needs_no_new_connection_to_keep_serving(
-    replicated: Desk, monkeypatch: pytest.MonkeyPatch, new_connections: str
+    replicated: DatabaseOrg, monkeypatch: pytest.MonkeyPatch, new_connections: str
 ) -> None:
     """As when a DNS server is down.  Waiting for a new connection would let the writer's lock expire."""
     replicated.release()
@@ -280,7 +280,7 @@ def test_a_coordinator_that_refuses_to_start_shares_its_proof_of_a_loss(
 ) -> None:
     """Otherwise, a standby that has seen less would continue the shortened log."""
     monkeypatch.chdir(tmp_path)
-    desk = Desk(cluster.url, tmp_path)
+    desk = DatabaseOrg(cluster.url, tmp_path)
     backup = cluster.take_base_backup()
     desk.release()
     desk.stop()
@@ -296,7 +296,7 @@ def test_a_coordinator_that_refuses_to_start_shares_its_proof_of_a_loss(
 
 
 def test_a_dump_that_is_restored_into_the_same_database_waits_for_the_witnesses(
-    cluster: Cluster, replicated: Desk
+    cluster: Cluster, replicated: DatabaseOrg
 ) -> None:
     cluster.dump()
     replicated.release()
@@ -308,7 +308,7 @@ def test_a_dump_that_is_restored_into_the_same_database_waits_for_the_witnesses(
 
 
 @on_postgresql
-def test_a_full_vacuum_is_not_a_restore(desk: Desk) -> None:
+def test_a_full_vacuum_is_not_a_restore(desk: DatabaseOrg) -> None:
     desk.stop()
     with psycopg.connect(desk.database, autocommit=True) as admin:
         admin.execute("VACUUM FULL identity")
@@ -317,7 +317,7 @@ def test_a_full_vacuum_is_not_a_restore(desk: Desk) -> None:
 
 
 def test_a_writer_stops_when_a_standby_proves_that_entries_are_missing(
-    cluster: Cluster, replicated: Desk
+    cluster: Cluster, replicated: DatabaseOrg
 ) -> None:
     """The writer was cut off before the release, and is the first to reach the recovered database."""
     cluster.replicate_synchronously()
@@ -339,17 +339,17 @@ def test_a_writer_stops_when_a_standby_proves_that_entries_are_missing(
 
 
 @on_postgresql
-def test_a_database_at_another_host_name_waits_for_its_witnesses(desk: Desk) -> None:
+def test_a_database_at_another_host_name_waits_for_its_witnesses(desk: DatabaseOrg) -> None:
     with closing(Storage(desk.database.replace("127.0.0.1", "localhost"), "acme")) as renamed:
         assert "restored or moved" in str(find_rewind(renamed, desk.mark))
 
 
 @on_postgresql
 def test_a_writer_whose_lock_is_gone_cannot_write_before_it_notices(
-    desk: Desk, monkeypatch: pytest.MonkeyPatch
+    desk: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("coordinator.writer.writer._TICK_SECONDS", 1000)
-    monkeypatch.setattr("coordinator.storage.writer_session._RENEW_SECONDS", 1000)
+    monkeypatch.setattr("coordinator.storage.writer_lock._RENEW_SECONDS", 1000)
     desk.release()
     with psycopg.connect(desk.database, autocommit=True) as admin:
         admin.execute(
@@ -393,7 +393,7 @@ def test_a_standby_takes_over_and_releases_behind_a_transaction_pooler(
     postgresql_url: str, tmp_path: Path
 ) -> None:
     with behind_pooler(postgresql_url, "transaction") as pooled, ExitStack() as stack:
-        desk = Desk(pooled, tmp_path)
+        desk = DatabaseOrg(pooled, tmp_path)
         stack.callback(desk.stop)
         standby = desk.start(has_mark=False)
         desk.release()

@@ -7,11 +7,11 @@ import time
 
 import pytest
 
-from tests.coordinator.durability.site import Site, is_acknowledged
-from tests.stage.desk import eventually
-from tests.stage.documents import approval, sign
-from tests.stage.office import ROLES
-from tests.stage.served import now
+from tests.coordinator.durability.cluster import CoordinatorCluster, is_acknowledged
+from tests.harness.database_org import eventually
+from tests.harness.documents import approval, sign
+from tests.harness.grpc_org import now
+from tests.harness.in_memory_org import ROLES
 
 pytestmark = pytest.mark.slow
 
@@ -20,7 +20,7 @@ FATES = {"killed": signal.SIGKILL, "stopped": signal.SIGTERM, "frozen": signal.S
 
 @pytest.mark.parametrize("database_url", ["postgresql"], indirect=True)
 @pytest.mark.parametrize("fate", FATES)
-def test_a_standby_goes_on_where_the_writer_was(site: Site, fate: str) -> None:
+def test_a_standby_goes_on_where_the_writer_was(site: CoordinatorCluster, fate: str) -> None:
     site.start()
     link, asked = site.link("alice"), site.draft("2.0")
     eventually(lambda: is_acknowledged(link, sign(asked, "rita")))

@@ -8,20 +8,20 @@ from datetime import timedelta
 import pytest
 
 from coordinator.storage.storage import Storage
-from tests.coordinator.durability.site import UNREACHABLE, Site
-from tests.stage.agents import code_of
-from tests.stage.desk import eventually
-from tests.stage.documents import DAY, HOUR, approval, sign
-from tests.stage.later import set_clock
-from tests.stage.office import ROLES
-from tests.stage.served import now
+from tests.coordinator.durability.cluster import UNREACHABLE, CoordinatorCluster
+from tests.harness.agents import code_of
+from tests.harness.database_org import eventually
+from tests.harness.documents import DAY, HOUR, approval, sign
+from tests.harness.fake_clock import set_clock
+from tests.harness.grpc_org import now
+from tests.harness.in_memory_org import ROLES
 
 pytestmark = pytest.mark.slow
 
 YEARS = 3 * 365 * DAY // HOUR
 
 
-def stored_size(site: Site) -> int:
+def stored_size(site: CoordinatorCluster) -> int:
     with closing(Storage(site.database, "acme")) as storage, storage.reading() as transaction:
         return transaction.size
 
@@ -31,7 +31,9 @@ def stored_size(site: Site) -> int:
     [*(("sqlite", hours) for hours in (5, -5, YEARS, -YEARS)), ("postgresql", YEARS)],
     indirect=["database_url"],
 )
-def test_a_clock_that_jumps_or_is_wrong_from_the_start_ends_nothing(site: Site, hours: int) -> None:
+def test_a_clock_that_jumps_or_is_wrong_from_the_start_ends_nothing(
+    site: CoordinatorCluster, hours: int
+) -> None:
     set_clock(site.team, timedelta(0))
     asked = site.draft("2.0", lasts=2 * HOUR)
     link, approved = site.link("alice", "one", patience=0), approval("alice", asked, now(), ROLES, "")

@@ -11,50 +11,50 @@ from unittest.mock import AsyncMock, Mock
 import grpc
 import pytest
 
-from coordinator.grpc_api.answers import MAX_STATEMENT_BYTES
-from coordinator.grpc_api.calls import Calls
+from coordinator.grpc_api.dispatch import CallDispatcher
+from coordinator.grpc_api.servicer import MAX_STATEMENT_BYTES
 from coordinator.process.limits import Limits
+from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.signatures.dsse import sign_payload
-from quorumseal.refusal import Refusal
 from quorumseal.wire.messages import MAX_WAIT_SECONDS, SERVICE, write_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
-from tests.coordinator.grpc_api.test_calls import open_silent_calls
-from tests.stage.desk import eventually
-from tests.stage.documents import sign
-from tests.stage.keys import secret
-from tests.stage.office import Office
-from tests.stage.served import Served, ask_raw, enrolment_of, refusal_of, token_of
+from tests.coordinator.grpc_api.test_dispatch import open_silent_calls
+from tests.harness.database_org import eventually
+from tests.harness.documents import sign
+from tests.harness.grpc_org import GrpcOrg, ask_raw, enrolment_of, refusal_of, token_of
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.keys import secret
 
 
 @pytest.fixture
-def unfounded(tmp_path: Path) -> Iterator[Served]:
+def unfounded(tmp_path: Path) -> Iterator[GrpcOrg]:
     """A coordinator that has no log yet."""
-    with Served(str(tmp_path / "database"), founded=False) as served:
+    with GrpcOrg(str(tmp_path / "database"), founded=False) as served:
         yield served
 
 
-def wait_for_log(served: Served) -> bytes:
+def wait_for_log(served: GrpcOrg) -> bytes:
     state = served.state
     return wire.ReadLogRequest(
         origin=state.policy.log.origin, start=state.size, wait_seconds=MAX_WAIT_SECONDS
     ).SerializeToString()
 
 
-def test_an_oversized_statement_is_refused_before_it_reaches_the_writer(served: Served) -> None:
+def test_an_oversized_statement_is_refused_before_it_reaches_the_writer(served: GrpcOrg) -> None:
     statement = write_envelope(sign_payload(bytes(MAX_STATEMENT_BYTES), secret("rita")))
     message = wire.StartRequest(statement=statement).SerializeToString()
     assert refusal_of(ask_raw, served, "Start", message).code == "limit.size"
     assert not served.state.open
 
 
-def test_a_bundle_is_looked_up_only_by_a_well_formed_digest(served: Served) -> None:
+def test_a_bundle_is_looked_up_only_by_a_well_formed_digest(served: GrpcOrg) -> None:
     message = wire.GetPublishedRequest(request="\0").SerializeToString()
     assert refusal_of(ask_raw, served, "GetPublished", message).code == "format.malformed"
 
 
 @pytest.mark.parametrize("seconds", [-1, MAX_WAIT_SECONDS + 1, float("nan")])
 def test_a_call_with_an_invalid_waiting_time_does_not_reach_its_add_on(
-    served: Served, seconds: float
+    served: GrpcOrg, seconds: float
 ) -> None:
     handler = served.handlers["echo"] = Mock(return_value=b"")
     message = wire.CallAddOnRequest(add_on="echo", wait_seconds=seconds).SerializeToString()
@@ -62,14 +62,14 @@ def test_a_call_with_an_invalid_waiting_time_does_not_reach_its_add_on(
     handler.assert_not_called()
 
 
-def test_a_call_without_a_message_is_refused_as_malformed(served: Served) -> None:
+def test_a_call_without_a_message_is_refused_as_malformed(served: GrpcOrg) -> None:
     call: Any = served.channel().stream_unary(f"/{SERVICE}/Decide")
     assert call.future(iter(()), metadata=token_of("dan")).details() == "message.malformed"
 
 
 @pytest.mark.parametrize(("method", "code"), [("Start", "coordinator.not_founded"), ("Cosign", "log.proof")])
-def test_a_founder_can_log_nothing_before_the_founding(unfounded: Served, method: str, code: str) -> None:
-    invitation, office = unfounded.invite("dan"), Office()
+def test_a_founder_can_log_nothing_before_the_founding(unfounded: GrpcOrg, method: str, code: str) -> None:
+    invitation, office = unfounded.invite("dan"), InMemoryOrg()
     unfounded.link(invitation.key).enroll(enrolment_of("dan", invitation.key))
     messages = {
         "Start": wire.StartRequest(statement=write_envelope(sign(office.draft("dan"), "dan"))),
@@ -79,30 +79,30 @@ def test_a_founder_can_log_nothing_before_the_founding(unfounded: Served, method
     assert unfounded.writer.head is None
 
 
-def test_no_job_is_admitted_before_the_founding(unfounded: Served) -> None:
+def test_no_job_is_admitted_before_the_founding(unfounded: GrpcOrg) -> None:
     admit = unfounded.job_admission = AsyncMock()
     assert refusal_of(ask_raw, unfounded, "StartForJob", b"").code == "job.closed"
     admit.assert_not_called()
 
 
 def test_a_job_whose_version_is_too_old_is_not_admitted(
-    served: Served, monkeypatch: pytest.MonkeyPatch
+    served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     admit = served.job_admission = AsyncMock()
-    monkeypatch.setattr("coordinator.grpc_api.callers.MIN_MAJOR_VERSION", 2)
+    monkeypatch.setattr("coordinator.grpc_api.authentication.MIN_MAJOR_VERSION", 2)
     assert refusal_of(ask_raw, served, "StartForJob", b"").code == "caller.version"
     admit.assert_not_called()
 
 
 def test_all_members_together_cannot_exceed_the_limit_on_calls(tmp_path: Path) -> None:
-    with Served(str(tmp_path / "database"), calls=2, drain_seconds=0) as served:
+    with GrpcOrg(str(tmp_path / "database"), calls=2, drain_seconds=0) as served:
         silent = [open_silent_calls(served, 1, token_of(name)) for name in ("alice", "bob")]
         eventually(lambda: served.api.calls_in_progress == len(silent))
         assert refusal_of(ask_raw, served, "GetPolicy", b"", token_of("dan")).code == "coordinator.busy"
 
 
 @pytest.mark.parametrize("name", ["dan", "carol"], ids=["signer", "root member"])
-def test_a_caller_who_is_blocked_while_their_call_waits_gets_no_answer(served: Served, name: str) -> None:
+def test_a_caller_who_is_blocked_while_their_call_waits_gets_no_answer(served: GrpcOrg, name: str) -> None:
     served.block(name, "alice")
     with ThreadPoolExecutor() as pool:
         answer = pool.submit(ask_raw, served, "ReadLog", wait_for_log(served), token_of(name))
@@ -111,7 +111,7 @@ def test_a_caller_who_is_blocked_while_their_call_waits_gets_no_answer(served: S
         assert refusal_of(answer.result).code == "caller.unknown"
 
 
-def test_a_coordinator_that_no_longer_writes_does_not_answer_from_its_memory(served: Served) -> None:
+def test_a_coordinator_that_no_longer_writes_does_not_answer_from_its_memory(served: GrpcOrg) -> None:
     assert ask_raw(served, "GetPolicy", b"")
     served.writer.close()
     assert refusal_of(ask_raw, served, "GetPolicy", b"").code == "coordinator.standby"
@@ -119,7 +119,9 @@ def test_a_coordinator_that_no_longer_writes_does_not_answer_from_its_memory(ser
 
 @pytest.mark.slow
 @pytest.mark.parametrize("method", ["ReadLog", "CallAddOn"])
-def test_a_waiting_call_is_refused_once_the_coordinator_no_longer_writes(served: Served, method: str) -> None:
+def test_a_waiting_call_is_refused_once_the_coordinator_no_longer_writes(
+    served: GrpcOrg, method: str
+) -> None:
     served.handlers["silent"] = lambda _: Future()
     wait_for_add_on = wire.CallAddOnRequest(add_on="silent", wait_seconds=MAX_WAIT_SECONDS)
     message = wait_for_log(served) if method == "ReadLog" else wait_for_add_on.SerializeToString()
@@ -134,17 +136,17 @@ def test_an_unknown_caller_is_told_to_retry_if_the_coordinator_stops_during_thei
     tmp_path: Path,
 ) -> None:
     """The caller may be a new member whom the next coordinator knows, so the refusal must not be final."""
-    with Served(str(tmp_path / "database"), stranger_seconds=600) as served, ThreadPoolExecutor() as pool:
+    with GrpcOrg(str(tmp_path / "database"), stranger_seconds=600) as served, ThreadPoolExecutor() as pool:
         answer = pool.submit(ask_raw, served, "GetPolicy", b"", token_of("erin"))
         eventually(lambda: served.api._calls._delayed)
         served.api.close()
         assert refusal_of(answer.result).code == "coordinator.closing"
 
 
-@pytest.mark.parametrize("error", [Refusal("key.blocked"), grpc.aio.InternalError()])
+@pytest.mark.parametrize("error", [QuorumsealError("key.blocked"), grpc.aio.InternalError()])
 def test_a_failed_call_does_not_end_as_a_success_if_its_error_cannot_be_sent(error: Exception) -> None:
     """If the handler returned normally, gRPC would send the status OK."""
     context = Mock(abort=AsyncMock(side_effect=TimeoutError))
-    serve = Calls(Mock(), Limits())._serve("Decide", context, AsyncMock(side_effect=error))
+    serve = CallDispatcher(Mock(), Limits())._serve("Decide", context, AsyncMock(side_effect=error))
     with pytest.raises(asyncio.CancelledError):
         asyncio.run(serve)

@@ -6,18 +6,18 @@ import pytest
 
 from coordinator.grpc_api.api_server import ApiServer
 from coordinator.process.server_certificate import make_self_signed
-from coordinator.publication.publisher import Publisher
-from quorumseal.wire.connection import connect
+from coordinator.publication.bundle_writer import BundleWriter
+from quorumseal.wire.grpc_client import connect
 from quorumseal.wire.invitations import SERVER_NAME
-from tests.stage.desk import eventually
-from tests.stage.documents import sign
-from tests.stage.keys import secret
-from tests.stage.served import TLS, Served, refusal_of
+from tests.harness.database_org import eventually
+from tests.harness.documents import sign
+from tests.harness.grpc_org import TLS, GrpcOrg, refusal_of
+from tests.harness.keys import secret
 
 
 @pytest.mark.slow
 def test_a_standby_sends_callers_on_and_serves_them_after_the_other_has_stopped(postgresql_url: str) -> None:
-    with Served(postgresql_url) as first, Served(postgresql_url, founded=False) as standby:
+    with GrpcOrg(postgresql_url) as first, GrpcOrg(postgresql_url, founded=False) as standby:
         assert refusal_of(standby.link("dan").get_pending).facts["cause"] == "coordinator.standby"
         link = standby.link("rita", address=f"{standby.address},{first.address}", patience=60)
         link.submit(sign(first.draft(), "rita"), ())
@@ -31,7 +31,7 @@ def test_a_standby_sends_callers_on_and_serves_them_after_the_other_has_stopped(
             assert (page.result().start, len(page.result().entries)) == (size, 1)
 
 
-def test_a_stop_ends_the_calls_that_wait(served: Served) -> None:
+def test_a_stop_ends_the_calls_that_wait(served: GrpcOrg) -> None:
     link, state = served.link("dan"), served.state
     with ThreadPoolExecutor() as pool:
         page = pool.submit(link.read_log, state.policy.log.origin, state.size, wait_seconds=60)
@@ -41,11 +41,11 @@ def test_a_stop_ends_the_calls_that_wait(served: Served) -> None:
     assert not served.api.is_alive
 
 
-def test_a_port_is_not_shared_and_a_renewed_certificate_is_shown(served: Served) -> None:
+def test_a_port_is_not_shared_and_a_renewed_certificate_is_shown(served: GrpcOrg) -> None:
     shown = [TLS]
 
     def server(listen: str) -> ApiServer:
-        published = Publisher(served.writer, ()).get_published
+        published = BundleWriter(served.writer, ()).get_published
         return ApiServer(
             served.writer, published, listen=listen, tls=lambda: (shown[0].certificate, shown[0].key)
         )

@@ -3,15 +3,15 @@ from typing import Any, get_args, get_type_hints
 
 from google.protobuf.descriptor import Descriptor
 
-from quorumseal.record.record import Record
-from quorumseal.value import Value
+from quorumseal.frozen import Frozen
+from quorumseal.record.record import ReleaseRecord
 from quorumseal.wire.v1 import coordinator_pb2 as wire
-from tests.stage.served import Served, ask_raw, refusal_of
+from tests.harness.grpc_org import GrpcOrg, ask_raw, refusal_of
 
 
 def shape_of_value(kind: Any) -> object:
     kind = next(iter(get_args(kind)), kind)
-    if not (isinstance(kind, type) and issubclass(kind, Value)):
+    if not (isinstance(kind, type) and issubclass(kind, Frozen)):
         return None
     hints = get_type_hints(kind)
     return {name: shape_of_value(hints[name]) for name, each in kind.__fields__.items() if each.repr}
@@ -22,10 +22,10 @@ def shape_of_message(kind: Descriptor | None) -> object:
 
 
 def test_the_message_has_the_fields_that_json_prints() -> None:
-    assert shape_of_message(wire.Record.DESCRIPTOR) == shape_of_value(Record)
+    assert shape_of_message(wire.Record.DESCRIPTOR) == shape_of_value(ReleaseRecord)
 
 
-def test_a_record_says_who_has_signed_and_who_is_missing(served: Served) -> None:
+def test_a_record_says_who_has_signed_and_who_is_missing(served: GrpcOrg) -> None:
     asked = wire.GetRecordRequest(product="widget", version="1.0").SerializeToString()
     assert refusal_of(ask_raw, served, "GetRecord", asked).facts == {"status": "NOT_FOUND"}
     served.approve(served.ask(), "alice")
@@ -34,7 +34,7 @@ def test_a_record_says_who_has_signed_and_who_is_missing(served: Served) -> None
     assert (record.verdict.state, seats) == ("waiting", [(["alice"], []), ([], ["carol", "dan"])])
 
 
-def test_records_are_listed_page_by_page_the_newest_first(served: Served) -> None:
+def test_records_are_listed_page_by_page_the_newest_first(served: GrpcOrg) -> None:
     for version in "123":
         served.ask(version)
     pages, token = list[list[str]](), ""

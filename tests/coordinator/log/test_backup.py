@@ -11,20 +11,20 @@ import pytest
 from coordinator.log.backup import examine_backup, restore_backup, write_backup
 from coordinator.log.head import load_head
 from coordinator.storage.storage import Storage
-from tests.stage.desk import Desk, refuses
+from tests.harness.database_org import DatabaseOrg, refuses
 
 on_sqlite = pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 
 
 @pytest.fixture
-def backup(desk: Desk, tmp_path: Path) -> Path:
+def backup(desk: DatabaseOrg, tmp_path: Path) -> Path:
     desk.release()
     assert write_backup(desk.database, tmp_path / "backup", "acme") == desk.head
     return tmp_path / "backup"
 
 
 def test_a_backup_of_either_database_is_one_file_for_its_owner_and_comes_back_as_a_file(
-    desk: Desk, backup: Path, tmp_path: Path
+    desk: DatabaseOrg, backup: Path, tmp_path: Path
 ) -> None:
     assert [each.stat().st_mode & 0o777 for each in tmp_path.glob("*backup*")] == [0o600]
     assert examine_backup(backup, None) == ("acme", desk.head)
@@ -37,14 +37,14 @@ def test_a_backup_of_either_database_is_one_file_for_its_owner_and_comes_back_as
 
 @pytest.mark.slow
 @on_sqlite
-def test_a_backup_takes_a_log_to_postgresql(desk: Desk, backup: Path, postgresql_url: str) -> None:
+def test_a_backup_takes_a_log_to_postgresql(desk: DatabaseOrg, backup: Path, postgresql_url: str) -> None:
     assert restore_backup(postgresql_url, backup, "acme") == (desk.head, None)
     assert restore_backup(postgresql_url, backup, "acme")[1] == "schema before_1 of the database"
     with closing(Storage(postgresql_url, "acme")) as storage, storage.reading() as transaction:
         assert load_head(transaction) == desk.head
 
 
-def test_nothing_is_restored_beneath_a_running_coordinator(desk: Desk, backup: Path) -> None:
+def test_nothing_is_restored_beneath_a_running_coordinator(desk: DatabaseOrg, backup: Path) -> None:
     with refuses("coordinator.running"):
         restore_backup(desk.database, backup, "acme")
     desk.release("2.0")
@@ -84,7 +84,7 @@ def change(statement: str) -> Callable[[Path], object]:
     ],
 )
 def test_a_bad_backup_replaces_nothing(
-    desk: Desk, backup: Path, harm: Callable[[Path], object], code: str, tmp_path: Path
+    desk: DatabaseOrg, backup: Path, harm: Callable[[Path], object], code: str, tmp_path: Path
 ) -> None:
     desk.stop()
     harm(backup)

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from coordinator.log.high_water_mark import HighWaterMark
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.proofs.log.note import Checkpoint
+from quorumseal.errors import UserFacingError
+from quorumseal.proofs.log.signed_note import Checkpoint
 
 
 def checkpoint(size: int, origin: str = "acme.example/log") -> Checkpoint:
@@ -39,5 +39,5 @@ def test_a_file_that_is_no_mark_is_refused_and_an_empty_one_knows_nothing(tmp_pa
     (tmp_path / "mark").touch()
     assert loaded(tmp_path / "mark").reached is None
     (tmp_path / "mark").write_text("something else")
-    with pytest.raises(ExplainedError, match="is damaged"):
+    with pytest.raises(UserFacingError, match="is damaged"):
         loaded(tmp_path / "mark")

@@ -5,13 +5,13 @@ import pytest
 
 from coordinator.log.reader import LogReader
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
-from tests.stage.desk import Desk
-from tests.stage.office import witnessed_log
+from tests.harness.database_org import DatabaseOrg
+from tests.harness.in_memory_org import witnessed_log
 
 FIRST, SECOND = "log.acme.example/1", "log.acme.example/2"
 
 
-def test_the_tail_comes_from_memory_as_the_database_would_give_it(desk: Desk) -> None:
+def test_the_tail_comes_from_memory_as_the_database_would_give_it(desk: DatabaseOrg) -> None:
     desk.release()
     cold = LogReader(desk.writer.storage)
     cold.follow(desk.head)
@@ -27,7 +27,7 @@ def test_the_tail_comes_from_memory_as_the_database_would_give_it(desk: Desk) ->
 
 @pytest.mark.parametrize(("limit", "value"), [("MAX_PAGE_ENTRIES", 2), ("MAX_PAGE_BYTES", 1500)])
 def test_pages_are_bounded_and_only_the_last_of_each_log_has_its_checkpoint(
-    desk: Desk, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
+    desk: DatabaseOrg, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
 ) -> None:
     monkeypatch.setattr(f"coordinator.log.reader.{limit}", value)
     desk.release()
@@ -42,7 +42,7 @@ def test_pages_are_bounded_and_only_the_last_of_each_log_has_its_checkpoint(
         assert used <= value or len(page.entries) == 1
 
 
-def test_whoever_is_ahead_gets_the_next_log_or_the_signed_end(desk: Desk) -> None:
+def test_whoever_is_ahead_gets_the_next_log_or_the_signed_end(desk: DatabaseOrg) -> None:
     desk.change(log=witnessed_log(origin=SECOND))
     following = desk.writer.reader.read_page(FIRST, 99)
     assert (following.origin, following.start, len(following.entries)) == (SECOND, 0, 2)

@@ -10,12 +10,12 @@ import pytest
 from coordinator.log.head import load_head
 from coordinator.log.recovery import import_log, organisation_in
 from coordinator.storage.storage import Storage
+from quorumseal.frozen import replace
 from quorumseal.rules.attachments import Attachment
-from quorumseal.value import replace
-from quorumseal.wire.link import LogPage
-from quorumseal.wire.parcels import Item
-from tests.stage.desk import Desk, refuses
-from tests.stage.office import Office, witnessed_log
+from quorumseal.wire.transfer_files import Item
+from quorumseal.wire.transport import LogPage
+from tests.harness.database_org import DatabaseOrg, refuses
+from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 
 TEXT = Attachment.of(b"why", salt=bytes(16))
 
@@ -27,9 +27,9 @@ def empty(database_url: str) -> Iterator[Storage]:
 
 
 @pytest.fixture
-def source(tmp_path: Path) -> Desk:
+def source(tmp_path: Path) -> DatabaseOrg:
     """Two logs, with a release in each."""
-    desk = Desk(str(tmp_path / "source.db"), tmp_path)
+    desk = DatabaseOrg(str(tmp_path / "source.db"), tmp_path)
     desk.release()
     desk.change(log=witnessed_log(origin="log.acme.example/2"))
     desk.release("2.0")
@@ -37,14 +37,14 @@ def source(tmp_path: Path) -> Desk:
 
 
 @pytest.fixture
-def pages(source: Desk) -> list[LogPage]:
+def pages(source: DatabaseOrg) -> list[LogPage]:
     pages = source.pages()
     source.stop()
     return pages
 
 
 def test_all_logs_and_attachments_come_back_and_again_changes_nothing(
-    empty: Storage, source: Desk, pages: list[LogPage], monkeypatch: pytest.MonkeyPatch
+    empty: Storage, source: DatabaseOrg, pages: list[LogPage], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("coordinator.log.recovery._ENTRIES_PER_WRITE", 3)
     assert organisation_in([TEXT, *pages]) == "acme"
@@ -57,7 +57,7 @@ def test_all_logs_and_attachments_come_back_and_again_changes_nothing(
 
 
 def test_a_checkpoint_may_come_on_a_page_of_its_own(
-    empty: Storage, source: Desk, pages: list[LogPage]
+    empty: Storage, source: DatabaseOrg, pages: list[LogPage]
 ) -> None:
     split = [
         part
@@ -86,7 +86,9 @@ HARMS: dict[str, tuple[str, Callable[[LogPage, LogPage], list[LogPage]]]] = {
 @pytest.mark.slow
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("harm", HARMS)
-def test_a_bad_parcel_leaves_nothing(empty: Storage, source: Office, pages: list[LogPage], harm: str) -> None:
+def test_a_bad_parcel_leaves_nothing(
+    empty: Storage, source: InMemoryOrg, pages: list[LogPage], harm: str
+) -> None:
     code, change = HARMS[harm]
     with refuses(code):
         import_log(empty, [TEXT, *change(*pages)], at=source.now)
@@ -94,7 +96,9 @@ def test_a_bad_parcel_leaves_nothing(empty: Storage, source: Office, pages: list
         assert (transaction.size, transaction.attachments([TEXT.digest])) == (0, {})
 
 
-def test_another_organisations_log_is_refused(source: Desk, pages: list[LogPage], tmp_path: Path) -> None:
+def test_another_organisations_log_is_refused(
+    source: DatabaseOrg, pages: list[LogPage], tmp_path: Path
+) -> None:
     with (
         closing(Storage(str(tmp_path / "zebra.db"), "zebra", create=True)) as storage,
         refuses("backup.unusable", "the log of acme"),

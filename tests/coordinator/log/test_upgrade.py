@@ -13,14 +13,14 @@ from alembic.migration import MigrationContext
 from sqlalchemy import Connection, Engine, event, func, inspect, select
 
 from coordinator.log.backup import restore_backup, write_backup
-from coordinator.log.head import Head, load_head
+from coordinator.log.head import LogHead, load_head
 from coordinator.log.upgrade import upgrade_database
 from coordinator.storage.engines import Engines
 from coordinator.storage.sessions import PROGRAM_NAME, WRITER_LOCK
 from coordinator.storage.sqlite import lock_file
 from coordinator.storage.storage import Storage, read_version
 from coordinator.storage.tables import VERSION, metadata
-from tests.stage.desk import Desk, refuses
+from tests.harness.database_org import DatabaseOrg, refuses
 
 pytestmark = pytest.mark.slow
 TO_VERSION_1 = (
@@ -48,13 +48,13 @@ def rows_of(database: str) -> dict[str, set[tuple[object, ...]]]:
         return {name: {*map(tuple, connection.exec_driver_sql(each))} for name, each in queries.items()}
 
 
-def head_of(database: str) -> Head | None:
+def head_of(database: str) -> LogHead | None:
     with closing(Storage(database, "acme")) as storage, storage.reading() as transaction:
         return load_head(transaction)
 
 
 @pytest.fixture
-def older(desk: Desk) -> str:
+def older(desk: DatabaseOrg) -> str:
     desk.release()
     desk.stop()
     execute(desk.database, *TO_VERSION_1)
@@ -62,7 +62,7 @@ def older(desk: Desk) -> str:
 
 
 def test_an_interrupted_upgrade_changes_nothing_and_the_next_gives_the_tables_of_a_new_database(
-    desk: Desk, older: str, tmp_path: Path
+    desk: DatabaseOrg, older: str, tmp_path: Path
 ) -> None:
     before = rows_of(older)
     with closing(Engines(older)) as engines:

@@ -4,28 +4,28 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.log.head import Head
+from coordinator.log.head import LogHead
+from coordinator.membership.members import MemberDirectory
 from coordinator.membership.operations import put_drafted, store_founding
-from coordinator.membership.papers import KeptProposal, load_papers, put
 from coordinator.membership.proposals import (
     MAX_PROPOSALS_PER_CALLER,
     PROPOSAL_LIFETIME,
     complete_proposals,
     tend_proposals,
 )
-from coordinator.membership.roll import Roll
-from quorumseal.governance.founding import suggest_policy_file
+from coordinator.membership.store import StoredProposal, load_papers, put
+from quorumseal.frozen import replace
+from quorumseal.governance.bootstrap import suggest_policy_file
 from quorumseal.kernel.documents import write_payload
 from quorumseal.rules.proposals import Proposal, awaited_signers, sign_proposal
-from quorumseal.value import replace
-from quorumseal.wire.link import Link
-from tests.stage.documents import DAY, signer
-from tests.stage.keys import key, secret
-from tests.stage.office import ROOT, founding, proposal_of, witnessed_log
-from tests.stage.served import Served, enrolment_of, now, refusal_of
+from quorumseal.wire.transport import Transport
+from tests.harness.documents import DAY, signer
+from tests.harness.grpc_org import GrpcOrg, enrolment_of, now, refusal_of
+from tests.harness.in_memory_org import ROOT, founding, proposal_of, witnessed_log
+from tests.harness.keys import key, secret
 
 
-def kept(link: Link) -> list[str]:
+def kept(link: Transport) -> list[str]:
     return [each.policy.digest for each in link.get_pending().proposals]
 
 
@@ -34,7 +34,7 @@ def test_the_founding_is_drafted_once_all_have_enrolled_and_adopted_once_all_hav
     tmp_path: Path,
 ) -> None:
     roles = {"alice": {"engineering"}, "bob": {"security"}, "carol": {"release"}}
-    with Served(str(tmp_path / "database"), founded=False) as served:
+    with GrpcOrg(str(tmp_path / "database"), founded=False) as served:
         with served.storage.writing() as transaction:
             policy_file = suggest_policy_file("acme", ["widget"], roles)
             store_founding(transaction, policy_file, origin="acme/1", log_key=key("log"))
@@ -61,7 +61,7 @@ def test_the_founding_is_drafted_once_all_have_enrolled_and_adopted_once_all_hav
         assert (pending.proposals, pending.enrolments, pending.invited) == ((), (), ())
 
 
-def test_signatures_add_up_and_an_adopted_policy_ends_its_rivals(served: Served) -> None:
+def test_signatures_add_up_and_an_adopted_policy_ends_its_rivals(served: GrpcOrg) -> None:
     link, proposal = served.link("dan"), served.propose("alice", expires=now() + DAY)
     link.put_proposal(proposal)
     link.put_proposal(served.propose("carol", expires=now() + 2 * DAY))
@@ -70,14 +70,14 @@ def test_signatures_add_up_and_an_adopted_policy_ends_its_rivals(served: Served)
     assert (served.state.policy.digest, kept(link)) == (proposal.policy.digest, [])
 
 
-def test_nobody_spoils_a_kept_proposal_by_sending_its_policy_with_other_parts(served: Served) -> None:
+def test_nobody_spoils_a_kept_proposal_by_sending_its_policy_with_other_parts(served: GrpcOrg) -> None:
     link, proposal = served.link("dan"), served.propose("alice", expires=now() + DAY)
     link.put_proposal(proposal)
     link.put_proposal(Proposal(policy_payload=proposal.policy_payload, root_payload=write_payload(ROOT)))
     assert link.get_pending().proposals == (proposal,)
 
 
-def test_a_proposal_needs_a_signature_of_the_present_root_and_a_log_key_that_is_here(served: Served) -> None:
+def test_a_proposal_needs_a_signature_of_the_present_root_and_a_log_key_that_is_here(served: GrpcOrg) -> None:
     link, state = served.link("dan"), served.state
     own_root = replace(
         ROOT, previous=state.root.digest, signers=(signer("dan", "root"), signer("rita", "root"))
@@ -90,7 +90,7 @@ def test_a_proposal_needs_a_signature_of_the_present_root_and_a_log_key_that_is_
     assert kept(link) == []
 
 
-def test_a_flood_of_proposals_displaces_only_its_senders_own(served: Served) -> None:
+def test_a_flood_of_proposals_displaces_only_its_senders_own(served: GrpcOrg) -> None:
     alices, bob = served.propose("alice"), served.link("bob")
     served.link("alice").put_proposal(alices)
     flood = [served.propose("bob", expires=now() + days * DAY) for days in range(1, 6)]
@@ -99,24 +99,26 @@ def test_a_flood_of_proposals_displaces_only_its_senders_own(served: Served) -> 
     assert {*kept(bob)} == {each.policy.digest for each in (alices, *flood[-MAX_PROPOSALS_PER_CALLER:])}
 
 
-def test_a_proposal_outlasts_a_block_of_its_only_signer_and_goes_when_it_is_old(served: Served) -> None:
+def test_a_proposal_outlasts_a_block_of_its_only_signer_and_goes_when_it_is_old(served: GrpcOrg) -> None:
     link, proposal = served.link("dan"), served.propose("carol")
     link.put_proposal(proposal)
     served.block("carol", "alice bob")
     for age, expected in (DAY, [proposal.policy.digest]), (PROPOSAL_LIFETIME, []):
         with served.storage.writing() as transaction:
-            tend_proposals(transaction, Roll(load_papers(transaction), served.state), at=now() + age)
+            tend_proposals(
+                transaction, MemberDirectory(load_papers(transaction), served.state), at=now() + age
+            )
         assert kept(link) == expected
 
 
-def test_a_fully_signed_proposal_is_adopted_at_once_although_a_request_is_open(served: Served) -> None:
+def test_a_fully_signed_proposal_is_adopted_at_once_although_a_request_is_open(served: GrpcOrg) -> None:
     link, _, proposal = served.link("dan"), served.ask(), served.propose()
     served.api._membership.close()  # The call itself must adopt the policy, without the background thread.
     link.put_proposal(proposal)
     assert (served.state.policy.digest, kept(link)) == (proposal.policy.digest, [])
 
 
-def test_the_coordinators_draft_needs_no_signature_and_replaces_its_last(served: Served) -> None:
+def test_the_coordinators_draft_needs_no_signature_and_replaces_its_last(served: GrpcOrg) -> None:
     link, draft = served.link("dan"), served.propose("", log=witnessed_log(by="log/2"))
     with served.storage.writing() as transaction:
         put_drafted(transaction, served.propose(""), at=now())
@@ -128,7 +130,7 @@ def test_the_coordinators_draft_needs_no_signature_and_replaces_its_last(served:
     assert served.state.policy.log.key == key("log/2")
 
 
-def test_who_sends_a_proposal_first_cannot_displace_it_with_a_colleagues_signature(served: Served) -> None:
+def test_who_sends_a_proposal_first_cannot_displace_it_with_a_colleagues_signature(served: GrpcOrg) -> None:
     alice, state = served.link("alice"), served.state
     root = replace(ROOT, previous=state.root.digest, signers=ROOT.signers[1:])
     foreseen = proposal_of(served.propose("").policy, root, "alice", state)
@@ -141,7 +143,7 @@ def test_who_sends_a_proposal_first_cannot_displace_it_with_a_colleagues_signatu
     assert served.state.policy.digest == foreseen.policy.digest
 
 
-def test_no_signature_of_a_proposal_is_verified_before_its_size(served: Served) -> None:
+def test_no_signature_of_a_proposal_is_verified_before_its_size(served: GrpcOrg) -> None:
     large = served.propose("", notes={"long": "x" * (1 << 20)})
     assert refusal_of(served.link("rita").put_proposal, large).code == "proposal.too_large"
 
@@ -150,10 +152,10 @@ def test_a_founder_is_no_stranger_between_the_storing_of_the_founding_and_its_an
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     roles, known = {"alice": {"engineering"}, "bob": {"security"}}, list[bool]()
-    with Served(str(tmp_path / "database"), founded=False) as served:
+    with GrpcOrg(str(tmp_path / "database"), founded=False) as served:
         membership, follow, link = served.api._membership, served.writer.reader.follow, served.link("alice")
 
-        def call_then_follow(head: Head | None, added: Sequence[bytes]) -> None:
+        def call_then_follow(head: LogHead | None, added: Sequence[bytes]) -> None:
             membership.refresh()
             known.append(membership.find_caller(secret("alice/witness").public.raw) is not None)
             follow(head, added)
@@ -171,11 +173,13 @@ def test_a_founder_is_no_stranger_between_the_storing_of_the_founding_and_its_an
         assert set(known) == {True}
 
 
-def test_a_proposal_that_waits_is_not_verified_again(served: Served, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_proposal_that_waits_is_not_verified_again(
+    served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
     served.link("dan").put_proposal(served.propose("alice"))
     served.block("carol", "alice bob")
     with served.storage.writing() as transaction, monkeypatch.context() as patch:
-        roll, costly = Roll(load_papers(transaction), served.state), list[object]()
+        roll, costly = MemberDirectory(load_papers(transaction), served.state), list[object]()
         for name in "check_follows", "merge_proposals", "awaited_signers":
             patch.setattr(f"coordinator.membership.proposals.{name}", lambda *given: costly.append(given))
         tend_proposals(transaction, roll, at=now())
@@ -184,13 +188,13 @@ def test_a_proposal_that_waits_is_not_verified_again(served: Served, monkeypatch
 
 @pytest.mark.parametrize("is_stale", [False, True])
 def test_a_stored_proposal_that_this_version_cannot_read_is_kept_until_it_is_stale(
-    served: Served, is_stale: bool
+    served: GrpcOrg, is_stale: bool
 ) -> None:
     """A proposal for a new log is checked again after every write, also by an older standby."""
     notes = {**(served.state.policy.notes or {}), "future_setting": True}
     proposal = served.propose("alice", notes=notes, log=witnessed_log(origin="log.acme.example/2"))
     digest, at = proposal.policy.digest, now() + is_stale * (PROPOSAL_LIFETIME + DAY)
     with served.storage.writing() as transaction:
-        put(transaction, digest, KeptProposal(proposal=proposal, at=now(), accounts=("alice",)))
-        tend_proposals(transaction, Roll(load_papers(transaction), served.state), at=at)
+        put(transaction, digest, StoredProposal(proposal=proposal, at=now(), accounts=("alice",)))
+        tend_proposals(transaction, MemberDirectory(load_papers(transaction), served.state), at=at)
         assert (digest in load_papers(transaction).proposals) is not is_stale

@@ -10,17 +10,17 @@ from pathlib import Path
 import pytest
 
 from coordinator.server.coordinator import running
-from tests.stage.console import FOLDER, copy_log, set_up_founded, settings, type_in, vouch_for
-from tests.stage.desk import eventually, refuses
-from tests.stage.office import Office
-from tests.stage.team import OPERATOR, Team
+from tests.harness.database_org import eventually, refuses
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.operator_cli import FOLDER, copy_log, set_up_founded, settings, type_in, vouch_for
+from tests.harness.process_org import OPERATOR, ProcessOrg
 
 pytestmark = pytest.mark.slow
 STATUS = FOLDER / "published/status.json"
 WITHOUT_ANYONE = "--without alice --without bob --without carol"
 
 
-def restore_while_carol_is_away(team: Team) -> None:
+def restore_while_carol_is_away(team: ProcessOrg) -> None:
     """Lose the database, and restore all but a request that only carol has."""
     team.found().run(OPERATOR, "coordinator backup monday.backup")
     team.release("1.0")
@@ -36,7 +36,9 @@ def restore_while_carol_is_away(team: Team) -> None:
     assert "waits for its witnesses" in refused.text
 
 
-def test_a_copy_does_not_end_the_wait_and_a_new_log_survives_the_absent_witnesss_return(team: Team) -> None:
+def test_a_copy_does_not_end_the_wait_and_a_new_log_survives_the_absent_witnesss_return(
+    team: ProcessOrg,
+) -> None:
     restore_while_carol_is_away(team)
     shown = team.run(OPERATOR, "coordinator restore").text
     assert "These witnesses have not answered: carol." in shown
@@ -54,7 +56,7 @@ def test_a_copy_does_not_end_the_wait_and_a_new_log_survives_the_absent_witnesss
     assert team.verify("2.0").exit == 0
 
 
-def test_a_running_coordinator_continues_without_a_named_witness_after_a_warning(team: Team) -> None:
+def test_a_running_coordinator_continues_without_a_named_witness_after_a_warning(team: ProcessOrg) -> None:
     restore_while_carol_is_away(team)
     assert (
         team.run(OPERATOR, "coordinator restore --no-status --without bob", ends=2).code == "usage.arguments"
@@ -92,7 +94,7 @@ def test_a_witness_is_left_out_of_one_wait_only() -> None:
     assert type_in("coordinator restore second --json").json["awaited"] == ["alice", "bob", "carol"]
 
 
-def test_the_answer_of_a_stolen_key_does_not_count_for_the_key_that_replaced_it(team: Team) -> None:
+def test_the_answer_of_a_stolen_key_does_not_count_for_the_key_that_replaced_it(team: ProcessOrg) -> None:
     team.found().run(OPERATOR, "coordinator backup monday.backup")
     theft = datetime.now(UTC).isoformat()
     team.run("alice", "key block carol --why stolen --yes")
@@ -118,22 +120,22 @@ def test_the_answer_of_a_stolen_key_does_not_count_for_the_key_that_replaced_it(
     assert awaited() == ["alice", "bob", "carol"]
 
 
-def revoke(office: Office) -> None:
+def revoke(office: InMemoryOrg) -> None:
     office.release(action="revoke")
 
 
-def release(office: Office) -> None:
+def release(office: InMemoryOrg) -> None:
     office.release("2.0")
     office.wait(timedelta(hours=2))
     office.look()
 
 
-def change_policy(office: Office) -> None:
+def change_policy(office: InMemoryOrg) -> None:
     office.change()
     office.look()
 
 
-def publish_and_lose(decide: Callable[[Office], None]) -> None:
+def publish_and_lose(decide: Callable[[InMemoryOrg], None]) -> None:
     """Publish a decision, and keep a backup from before it and a member's copy from after it."""
     office = set_up_founded()
     type_in("coordinator backup before")
@@ -151,7 +153,7 @@ def publish_and_lose(decide: Callable[[Office], None]) -> None:
     [(revoke, "1 revocation or hold"), (release, "1 release"), (change_policy, "a policy")],
 )
 def test_a_database_that_lacks_something_published_is_refused(
-    decide: Callable[[Office], None], lost: str, choice: str
+    decide: Callable[[InMemoryOrg], None], lost: str, choice: str
 ) -> None:
     publish_and_lose(decide)
     before = settings()

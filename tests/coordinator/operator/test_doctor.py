@@ -8,7 +8,15 @@ import pytest
 from coordinator.server.addresses import port_of
 from coordinator.server.coordinator import running
 from coordinator.server.settings import change_setting
-from tests.stage.console import FOLDER, add_setting, copy_log, set_up, set_up_founded, settings, type_in
+from tests.harness.operator_cli import (
+    FOLDER,
+    add_setting,
+    copy_log,
+    set_up,
+    set_up_founded,
+    settings,
+    type_in,
+)
 
 
 def complaints(*, ends: int) -> list[str]:

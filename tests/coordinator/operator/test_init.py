@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal.wire.invitations import certificate_fingerprint, read_invitation
-from tests.stage.console import FOLDER, THREE, set_up, set_up_founded, settings, type_in
+from tests.harness.operator_cli import FOLDER, THREE, set_up, set_up_founded, settings, type_in
 
 INIT = f"coordinator init acme {THREE}"
 

@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from coordinator.server.settings import CoordinatorSettings
-from tests.stage.console import FOLDER, set_up
-from tests.stage.desk import eventually
-from tests.stage.team import OPERATOR, Team, free_address
+from tests.harness.database_org import eventually
+from tests.harness.operator_cli import FOLDER, set_up
+from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
 
 ROOT = Path(__file__).parents[3]
 MANUAL = (ROOT / "docs/manuals/operator.md").read_text()
@@ -24,7 +24,7 @@ def test_the_manual_names_every_setting_and_every_metric() -> None:
 
 
 @pytest.mark.slow
-def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_copy(team: Team) -> None:
+def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_copy(team: ProcessOrg) -> None:
     folder = team.found().machine(OPERATOR) / FOLDER
     team.run(OPERATOR, "coordinator backup monday.backup")
     team.release("1.0")
@@ -54,7 +54,7 @@ def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_cop
 
 @pytest.mark.slow
 def test_a_log_moves_to_postgresql_where_a_copy_of_the_folder_stands_by(
-    team: Team, postgresql_url: str
+    team: ProcessOrg, postgresql_url: str
 ) -> None:
     second = free_address()
     team.address = f"{team.address},{second}"
@@ -86,7 +86,9 @@ def test_a_log_moves_to_postgresql_where_a_copy_of_the_folder_stands_by(
 
 
 @pytest.mark.slow
-def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_is_gone(team: Team) -> None:
+def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_is_gone(
+    team: ProcessOrg,
+) -> None:
     set_up()
     team.found(policy=(FOLDER / "policy.toml").read_text().replace('window = "10m"', 'window = "1s"'))
     team.release("1.0")

@@ -9,11 +9,12 @@ from pathlib import Path
 import pytest
 
 from coordinator.log.high_water_mark import HighWaterMark
-from coordinator.log.rewind_detector import find_rewind
+from coordinator.log.rollback_detector import find_rewind
 from coordinator.server.coordinator import running
 from coordinator.storage.storage import Storage
-from quorumseal.cli.refusals import ExplainedError
-from tests.stage.console import (
+from quorumseal.errors import UserFacingError
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.operator_cli import (
     FOLDER,
     THREE,
     copy_log,
@@ -23,12 +24,11 @@ from tests.stage.console import (
     settings,
     type_in,
 )
-from tests.stage.office import Office
 
 DATABASE = FOLDER / "coordinator.db"
 
 
-def go_on_without_the_database(office: Office) -> None:
+def go_on_without_the_database(office: InMemoryOrg) -> None:
     """As if the coordinator had acknowledged one more release, which only agents still have."""
     office.release("2.0")
     HighWaterMark(settings().high_water_mark).raise_to(office.state.checkpoint)
@@ -48,7 +48,7 @@ def take_database_of(organisation: str) -> None:
     Path("other/coordinator.db").replace(DATABASE)
 
 
-def take_another_key(_: Office) -> None:
+def take_another_key(_: InMemoryOrg) -> None:
     type_in(f"coordinator init acme {THREE} --folder other")
     Path("other/log.key").replace(FOLDER / "log.key")
 
@@ -67,10 +67,10 @@ def take_another_key(_: Office) -> None:
     ],
 )
 def test_a_database_that_it_cannot_go_on_with_is_refused_with_the_command_that_helps(
-    mishap: Callable[[Office], None], code: str, helps: str
+    mishap: Callable[[InMemoryOrg], None], code: str, helps: str
 ) -> None:
     mishap(set_up_founded())
-    with pytest.raises(ExplainedError) as refused, running(settings()):
+    with pytest.raises(UserFacingError) as refused, running(settings()):
         pass
     assert refused.value.code == code
     command = settings().folder.complete(refused.value).command
@@ -179,7 +179,7 @@ def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_folder_le
 
 def test_a_copy_is_restored_beside_a_coordinator_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
     office = set_up_founded()
-    monkeypatch.setattr("coordinator.server.monitor._MAX_SECONDS", 0.01)
+    monkeypatch.setattr("coordinator.server.monitoring_server._MAX_SECONDS", 0.01)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         (FOLDER / "health-address").write_text(f"127.0.0.1:{silent.getsockname()[1]}")
         assert "quorumseal doctor" in type_in(f"coordinator restore {copy_log(office, 'log.parcel')}").text

@@ -10,12 +10,12 @@ from zipfile import ZipFile
 import pytest
 
 from coordinator.operator.try_command import name_release
-from tests.stage.console import type_in
-from tests.stage.team import Team
+from tests.harness.operator_cli import type_in
+from tests.harness.process_org import ProcessOrg
 
 
 @pytest.fixture
-def temporary(team: Team) -> Path:
+def temporary(team: ProcessOrg) -> Path:
     team.environment["TMPDIR"] = str(team.machine("tmp"))
     return team.machine("tmp")
 
@@ -27,7 +27,7 @@ def assert_no_process_is_left(process: subprocess.Popen[str]) -> None:
 
 @pytest.mark.slow
 def test_without_a_terminal_the_demo_plays_all_roles_verifies_and_leaves_no_key_or_process(
-    team: Team, temporary: Path
+    team: ProcessOrg, temporary: Path
 ) -> None:
     with ZipFile(team.machine("you") / "my tool-2.1.zip", "w") as archive:  # the inspectors read it
         archive.writestr("tool.txt", "a build")
@@ -43,7 +43,7 @@ def test_without_a_terminal_the_demo_plays_all_roles_verifies_and_leaves_no_key_
 
 
 @pytest.mark.slow
-def test_at_a_terminal_each_of_the_three_is_asked(team: Team, temporary: Path) -> None:
+def test_at_a_terminal_each_of_the_three_is_asked(team: ProcessOrg, temporary: Path) -> None:
     ours, theirs = pty.openpty()
     process = team.spawn("you", "try", stdin=theirs, stderr=theirs)
     os.close(theirs)
@@ -57,7 +57,7 @@ def test_at_a_terminal_each_of_the_three_is_asked(team: Team, temporary: Path) -
 
 
 @pytest.mark.slow
-def test_a_terminal_that_is_closed_in_the_middle_leaves_nothing(team: Team, temporary: Path) -> None:
+def test_a_terminal_that_is_closed_in_the_middle_leaves_nothing(team: ProcessOrg, temporary: Path) -> None:
     process = team.spawn("you", "try --yes", start_new_session=True)
     assert process.stdout is not None
     assert any("join" in line for line in process.stdout)

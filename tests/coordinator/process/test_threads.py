@@ -6,20 +6,20 @@ import queue
 import pytest
 
 from coordinator.process.threads import BatchQueue, Worker
-from quorumseal.refusal import Refusal
+from quorumseal.errors import QuorumsealError
 
 
 def test_a_full_queue_refuses_and_answers_in_order_what_it_took() -> None:
     waiting: BatchQueue[str, int] = BatchQueue(3)
     first, gone, last = map(waiting.put, "abc")
-    with pytest.raises(Refusal, match="wait for the writer"):
+    with pytest.raises(QuorumsealError, match="wait for the writer"):
         waiting.put("d")
     gone.cancel()
     waiting.answer_oldest(1)
     assert waiting.wait(0) == ["b", "c"]
-    waiting.refuse_all(Refusal("some.code"))
+    waiting.refuse_all(QuorumsealError("some.code"))
     assert first.result() == 1
-    assert isinstance(last.exception(), Refusal)
+    assert isinstance(last.exception(), QuorumsealError)
     assert waiting.oldest_seconds == 0
 
 
@@ -27,12 +27,12 @@ def test_a_closed_queue_keeps_what_it_took_and_takes_no_more() -> None:
     waiting: BatchQueue[str, int] = BatchQueue(3)
     waiting.put("a")
     waiting.close()
-    with pytest.raises(Refusal, match="shutting down"):
+    with pytest.raises(QuorumsealError, match="shutting down"):
         waiting.put("b")
     assert waiting.wait(1000) == ["a"]
 
 
-@pytest.mark.parametrize("error", [Refusal("some.code"), KeyError("a defect")])
+@pytest.mark.parametrize("error", [QuorumsealError("some.code"), KeyError("a defect")])
 def test_no_error_ends_a_worker_and_closing_waits_for_no_pause(
     error: Exception, monkeypatch: pytest.MonkeyPatch
 ) -> None:

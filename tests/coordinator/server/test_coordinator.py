@@ -11,13 +11,13 @@ import pytest
 from coordinator.process.server_certificate import make_self_signed
 from coordinator.server.addresses import port_of
 from coordinator.server.coordinator import Coordinator, running
-from coordinator.server.monitor import fetch_health
+from coordinator.server.monitoring_server import fetch_health
 from coordinator.server.systemd import notify_systemd
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal.seams.host import Host
-from tests.stage.console import FOLDER, add_setting, set_up, set_up_founded, settings
-from tests.stage.desk import eventually
-from tests.stage.documents import sign
+from quorumseal.addon_api.host import AddOnHost
+from quorumseal.errors import UserFacingError
+from tests.harness.database_org import eventually
+from tests.harness.documents import sign
+from tests.harness.operator_cli import FOLDER, add_setting, set_up, set_up_founded, settings
 
 pytestmark = pytest.mark.slow
 
@@ -65,7 +65,7 @@ def test_a_port_that_is_taken_is_refused_and_nothing_stays_open(setting: str) ->
     with socket.create_server(("127.0.0.1", port if setting == "listen" else 0)) as taken:
         if setting == "metrics":
             add_setting(f'metrics = "127.0.0.1:{taken.getsockname()[1]}"')
-        with pytest.raises(ExplainedError) as refused, running(settings()):
+        with pytest.raises(UserFacingError) as refused, running(settings()):
             pass
     assert setting in refused.value.next_step
     with running(settings()) as coordinator:
@@ -85,7 +85,7 @@ def test_a_renewed_certificate_is_shown_once_its_key_is_there_too() -> None:
 def test_an_add_on_submits_a_statement_and_reads_it_in_the_log() -> None:
     office = set_up_founded()
     with running(settings()) as coordinator:
-        host: Host = coordinator.host
+        host: AddOnHost = coordinator.host
         coordinator.writer.clock.record_agreement()
         office.now = coordinator.writer.clock.now()
         asked = office.draft(version="2.0")

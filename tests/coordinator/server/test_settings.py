@@ -4,10 +4,10 @@ from pathlib import Path
 
 import pytest
 
-from coordinator.process.running_log import LineFormat
+from coordinator.process.logging_setup import LoggingFormat
 from coordinator.server.settings import change_setting
-from quorumseal.cli.refusals import ExplainedError
-from tests.stage.console import FOLDER, add_setting, set_up, settings
+from quorumseal.errors import UserFacingError
+from tests.harness.operator_cli import FOLDER, add_setting, set_up, settings
 
 FILE = FOLDER / "coordinator.toml"
 
@@ -24,7 +24,7 @@ def test_paths_begin_in_the_folder_and_an_add_ons_table_is_left_to_it() -> None:
     add_setting('[notifications]\nanything = "goes"')
     read, folder = settings(), FOLDER.absolute()
     assert (read.publish_to, read.database) == ((folder / "a", Path("/srv/b")), str(folder / "x.db"))
-    assert (read.high_water_mark.parent, read.log_format, read.metrics) == (folder, LineFormat.JSON, None)
+    assert (read.high_water_mark.parent, read.log_format, read.metrics) == (folder, LoggingFormat.JSON, None)
 
 
 @pytest.mark.parametrize(
@@ -47,7 +47,7 @@ def test_paths_begin_in_the_folder_and_an_add_ons_table_is_left_to_it() -> None:
 def test_a_wrong_setting_is_named(line: str) -> None:
     set_up()
     write_setting(line)
-    with pytest.raises(ExplainedError, match=f"coordinator.toml has a mistake: .*{line.split()[0]}"):
+    with pytest.raises(UserFacingError, match=f"coordinator.toml has a mistake: .*{line.split()[0]}"):
         settings()
 
 
@@ -67,6 +67,6 @@ def test_the_logs_key_opens_only_with_its_passphrase() -> None:
     Path("passphrase").chmod(0o600)
     set_up("--passphrase-file passphrase").open_log_key("log.key")
     Path("passphrase").write_text("another\n")
-    with pytest.raises(ExplainedError) as refused:
+    with pytest.raises(UserFacingError) as refused:
         settings().open_log_key("log.key")
     assert refused.value.code == "key.passphrase"

@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 
 from coordinator.storage.engines import Engines, address_of
-from coordinator.storage.failures import LostRaceError
+from coordinator.storage.errors import WriteConflictError
 from coordinator.storage.storage import Storage, Transaction
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
 from quorumseal.kernel.entries import FIRST_HEAD, Entry, EntryType
 from quorumseal.rules.attachments import Attachment
-from quorumseal.rules.history import Logged, MemoryStore
+from quorumseal.rules.log_store import MemoryStore, StoredEntry
 
 AT = datetime(2027, 3, 1, tzinfo=UTC)
 TEXT = Attachment.of(b"why", salt=bytes(16))
@@ -28,9 +28,9 @@ def storage(database_url: str) -> Iterator[Storage]:
         yield opened
 
 
-def note(position: int) -> Logged:
+def note(position: int) -> StoredEntry:
     entry = Entry(type=EntryType.NOTE, at=AT, policy=FIRST_HEAD, body={"number": position})
-    return Logged(position=position, entry=entry)
+    return StoredEntry(position=position, entry=entry)
 
 
 def write(transaction: Transaction) -> None:
@@ -38,7 +38,7 @@ def write(transaction: Transaction) -> None:
 
 
 def code_of_opening(database: str, organisation: str = "acme", *, create: bool = True) -> str:
-    with pytest.raises(ExplainedError) as refused:
+    with pytest.raises(UserFacingError) as refused:
         Storage(database, organisation, create=create)
     return refused.value.code
 
@@ -97,7 +97,7 @@ def test_entries_follow_only_the_head_that_is_there(storage: Storage) -> None:
     with storage.engines.writing() as connection:
         stale = Transaction(connection, 0)
         stale.add(note(0), [])
-        with pytest.raises(LostRaceError):
+        with pytest.raises(WriteConflictError):
             write(stale)
 
 
@@ -171,7 +171,7 @@ def test_nothing_is_made_unless_that_is_asked_for(database_url: str, tmp_path: P
     ],
 )
 def test_an_address_that_leads_nowhere_is_refused_without_its_password(database: str, code: str) -> None:
-    with pytest.raises(ExplainedError) as refused:
+    with pytest.raises(UserFacingError) as refused:
         Storage(database, "acme", create=True)
     assert refused.value.code == code
     assert "cret" not in str(refused.value)
@@ -191,7 +191,7 @@ def test_a_file_is_its_owners_alone_and_durable_and_readers_cannot_write(tmp_pat
         with engines.writing() as connection:
             assert connection.exec_driver_sql("PRAGMA synchronous").scalar() == 2
             assert connection.exec_driver_sql("PRAGMA journal_mode").scalar() == "wal"
-        with pytest.raises(ExplainedError, match="readonly"), engines.reading() as connection:
+        with pytest.raises(UserFacingError, match="readonly"), engines.reading() as connection:
             connection.exec_driver_sql("CREATE TABLE other (number INTEGER)")
     assert (tmp_path / "log.db").stat().st_mode & 0o777 == 0o600
 

@@ -12,9 +12,9 @@ from coordinator.process.clock import LogClock
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
 from quorumseal.rules.notes import RequestNotes
-from tests.stage.documents import DAY, approval, request, sign, subject
-from tests.stage.keys import secret
-from tests.stage.office import ROLES, founding
+from tests.harness.documents import DAY, approval, request, sign, subject
+from tests.harness.in_memory_org import ROLES, founding
+from tests.harness.keys import secret
 
 
 def ask(version: str, batch: Batch) -> str:

@@ -9,18 +9,18 @@ from unittest.mock import Mock
 import pytest
 
 from coordinator.process.clock import LogClock
-from coordinator.storage.failures import CannotWriteError
+from coordinator.storage.errors import CannotWriteError
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
-from tests.stage.desk import Desk, eventually, refuses
-from tests.stage.documents import sign
-from tests.stage.keys import secret
-from tests.stage.office import witnessed_log
+from tests.harness.database_org import DatabaseOrg, eventually, refuses
+from tests.harness.documents import sign
+from tests.harness.in_memory_org import witnessed_log
+from tests.harness.keys import secret
 
 DISK_FULL = CannotWriteError("No space left on device")
 
 
-def test_work_that_begins_a_log_cannot_also_append_to_the_previous_log(desk: Desk) -> None:
+def test_work_that_begins_a_log_cannot_also_append_to_the_previous_log(desk: DatabaseOrg) -> None:
     """No checkpoint would cover the last entry of the previous log."""
     proposal = desk.propose(log=witnessed_log(origin="log.acme.example/2"))
 
@@ -34,7 +34,7 @@ def test_work_that_begins_a_log_cannot_also_append_to_the_previous_log(desk: Des
 
 
 def test_a_policy_whose_log_key_is_missing_is_refused_without_an_outage(
-    desk: Desk, caplog: pytest.LogCaptureFixture
+    desk: DatabaseOrg, caplog: pytest.LogCaptureFixture
 ) -> None:
     with refuses("coordinator.log_key"):
         desk.change(log=witnessed_log(by="log/lost"))
@@ -53,7 +53,9 @@ def test_a_writer_does_not_start_on_a_database_file_that_it_cannot_write(
             assert not writer.is_serving
 
 
-def test_an_outage_lasts_until_the_disk_has_room_again(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_outage_lasts_until_the_disk_has_room_again(
+    desk: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
     """An empty commit succeeds even on a full disk, so it must not end the outage."""
     writer, check_room = desk.writer, Mock(side_effect=DISK_FULL)
     with monkeypatch.context() as patch:

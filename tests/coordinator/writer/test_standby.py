@@ -15,11 +15,11 @@ from pathlib import Path
 import pytest
 
 from coordinator.log.head import load_head
-from coordinator.log.rewind_detector import find_rewind
+from coordinator.log.rollback_detector import find_rewind
 from coordinator.process.clock import LogClock
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
-from tests.stage.desk import Desk, eventually, refuses
+from tests.harness.database_org import DatabaseOrg, eventually, refuses
 
 pytestmark = pytest.mark.slow
 on_postgresql = pytest.mark.parametrize("database_url", ["postgresql"], indirect=True)
@@ -38,14 +38,14 @@ def busy_writer(database: str, folder: Path) -> Iterator["subprocess.Popen[str]"
 
 
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
-def test_a_file_has_one_coordinator(desk: Desk) -> None:
+def test_a_file_has_one_coordinator(desk: DatabaseOrg) -> None:
     with refuses("coordinator.running"):
         desk.start()
     desk.release()
 
 
 @on_postgresql
-def test_a_standby_takes_no_work_until_the_writer_has_gone(desk: Desk) -> None:
+def test_a_standby_takes_no_work_until_the_writer_has_gone(desk: DatabaseOrg) -> None:
     standby, asked = desk.start(has_mark=False), desk.ask()
     with refuses("coordinator.standby"):
         standby.run(lambda _: None).result()
@@ -58,7 +58,9 @@ def test_a_standby_takes_no_work_until_the_writer_has_gone(desk: Desk) -> None:
 
 
 @on_postgresql
-def test_a_writer_whose_session_ends_in_a_batch_acknowledges_nothing_and_comes_back(desk: Desk) -> None:
+def test_a_writer_whose_session_ends_in_a_batch_acknowledges_nothing_and_comes_back(
+    desk: DatabaseOrg,
+) -> None:
     ending = "SELECT pg_terminate_backend(pg_backend_pid())"
     with refuses("coordinator.cannot_write"):
         desk.writer.run(lambda batch: batch.transaction.connection.exec_driver_sql(ending)).result()
@@ -69,21 +71,21 @@ def test_a_writer_whose_session_ends_in_a_batch_acknowledges_nothing_and_comes_b
 
 @on_postgresql
 def test_a_writer_does_not_wait_for_ever_for_a_database_that_is_silent(
-    desk: Desk, monkeypatch: pytest.MonkeyPatch
+    desk: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("coordinator.storage.writer_session.GIVE_UP_SECONDS", 0.5)
+    monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 0.5)
     silence = "SET client_connection_check_interval = 100", "SELECT pg_sleep(1000)"
     with refuses("coordinator.cannot_write"):
         desk.writer.run(lambda batch: [*map(batch.transaction.connection.exec_driver_sql, silence)]).result()
-    monkeypatch.setattr("coordinator.storage.writer_session.GIVE_UP_SECONDS", 8)
+    monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 8)
     eventually(lambda: desk.writer.is_serving)
 
 
 @on_postgresql
 def test_a_standby_ends_a_writer_that_froze_where_no_timeout_of_the_database_runs(
-    desk: Desk, monkeypatch: pytest.MonkeyPatch
+    desk: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("coordinator.storage.writer_session.GIVE_UP_SECONDS", 1000)  # frozen, too
+    monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 1000)  # frozen, too
     standby, thawed = desk.start(has_mark=False), threading.Event()
 
     def freeze(batch: Batch) -> None:
@@ -100,7 +102,7 @@ def test_a_standby_ends_a_writer_that_froze_where_no_timeout_of_the_database_run
 
 
 @on_postgresql
-def test_a_session_that_locks_the_log_is_named(desk: Desk) -> None:
+def test_a_session_that_locks_the_log_is_named(desk: DatabaseOrg) -> None:
     with desk.writer.storage.engines.writing() as connection:
         connection.exec_driver_sql("SET idle_in_transaction_session_timeout = 0; LOCK TABLE head")
         (obstacle,) = eventually(desk.writer.obstacles)
@@ -110,7 +112,7 @@ def test_a_session_that_locks_the_log_is_named(desk: Desk) -> None:
 
 
 @on_postgresql
-def test_a_writer_that_lacks_the_logs_key_gives_way_to_a_standby_that_has_it(desk: Desk) -> None:
+def test_a_writer_that_lacks_the_logs_key_gives_way_to_a_standby_that_has_it(desk: DatabaseOrg) -> None:
     desk.stop()
     with (
         closing(Storage(desk.database, "acme")) as storage,

@@ -10,18 +10,18 @@ from datetime import timedelta
 import pytest
 
 from coordinator.writer.writer import Batch
+from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.statements import Request
-from quorumseal.refusal import Refusal
 from quorumseal.rules.attachments import Attachment
-from tests.stage.desk import Desk, eventually, refuses
-from tests.stage.documents import DAY, sign
-from tests.stage.office import Office, witnessed_log
+from tests.harness.database_org import DatabaseOrg, eventually, refuses
+from tests.harness.documents import DAY, sign
+from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 
 HOUR = timedelta(hours=1)
 
 
 @contextmanager
-def one_batch(desk: Desk) -> Iterator[None]:
+def one_batch(desk: DatabaseOrg) -> Iterator[None]:
     """Keep the writer busy, so that all which is sent meanwhile waits together."""
     began, go = threading.Event(), threading.Event()
 
@@ -35,11 +35,13 @@ def one_batch(desk: Desk) -> Iterator[None]:
     go.set()
 
 
-def send(desk: Desk, asked: Request, then: Callable[[Batch], object] = lambda _: None) -> Future[object]:
+def send(
+    desk: DatabaseOrg, asked: Request, then: Callable[[Batch], object] = lambda _: None
+) -> Future[object]:
     return desk.writer.run(lambda batch: (batch.step.submit(sign(asked, "rita")), then(batch)))
 
 
-def test_what_was_acknowledged_is_there_after_a_restart_and_the_work_goes_on(desk: Desk) -> None:
+def test_what_was_acknowledged_is_there_after_a_restart_and_the_work_goes_on(desk: DatabaseOrg) -> None:
     desk.release()
     asked = desk.approve(desk.ask(version="2.0"), "alice")
     desk.restart()
@@ -48,7 +50,7 @@ def test_what_was_acknowledged_is_there_after_a_restart_and_the_work_goes_on(des
     desk.check_stored()
 
 
-def test_what_waits_shares_one_commit_and_a_repetition_is_one_entry(desk: Desk) -> None:
+def test_what_waits_shares_one_commit_and_a_repetition_is_one_entry(desk: DatabaseOrg) -> None:
     drafts, heads = [desk.draft(version=f"1.{number}") for number in range(5)], list[object]()
     desk.writer.watch(heads.append)
     with one_batch(desk):
@@ -58,9 +60,9 @@ def test_what_waits_shares_one_commit_and_a_repetition_is_one_entry(desk: Desk) 
     assert len(desk.head.state.open) == desk.head.state.size - desk.state.size == 5
 
 
-@pytest.mark.parametrize("error", [Refusal("some.code"), KeyError("a defect")])
+@pytest.mark.parametrize("error", [QuorumsealError("some.code"), KeyError("a defect")])
 def test_work_that_fails_late_leaves_nothing_and_costs_its_neighbours_nothing(
-    desk: Desk, error: Exception
+    desk: DatabaseOrg, error: Exception
 ) -> None:
     def fail(batch: Batch) -> None:
         batch.transaction.put_paper("kind", "name", b"data")
@@ -71,13 +73,13 @@ def test_work_that_fails_late_leaves_nothing_and_costs_its_neighbours_nothing(
         answers = [send(desk, first), send(desk, bad, fail), send(desk, last)]
     assert [each.exception() for each in answers] == [None, error, None]
     for each in (first, last):
-        Office.submit(desk, sign(each, "rita"))
+        InMemoryOrg.submit(desk, sign(each, "rita"))
     desk.submit(sign(bad, "rita"))
     desk.check_stored()
     assert desk.writer.run(lambda batch: batch.transaction.papers("kind")).result() == {}
 
 
-def test_an_error_of_the_database_costs_one_piece_of_work_and_not_its_batch(desk: Desk) -> None:
+def test_an_error_of_the_database_costs_one_piece_of_work_and_not_its_batch(desk: DatabaseOrg) -> None:
     def break_it(batch: Batch) -> None:
         batch.transaction.connection.exec_driver_sql("INSERT INTO papers VALUES (NULL, NULL, NULL)")
 
@@ -90,7 +92,7 @@ def test_an_error_of_the_database_costs_one_piece_of_work_and_not_its_batch(desk
 
 
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
-def test_a_full_disk_is_a_refusal_and_with_room_it_goes_on(desk: Desk) -> None:
+def test_a_full_disk_is_a_refusal_and_with_room_it_goes_on(desk: DatabaseOrg) -> None:
     def allow_pages(count: int) -> None:
         with desk.writer.storage.engines.writing() as connection:
             connection.exec_driver_sql(f"PRAGMA max_page_count = {count}")
@@ -106,7 +108,7 @@ def test_a_full_disk_is_a_refusal_and_with_room_it_goes_on(desk: Desk) -> None:
     assert not desk.writer.obstacles()
 
 
-def test_closing_finishes_what_was_taken_and_takes_no_more(desk: Desk) -> None:
+def test_closing_finishes_what_was_taken_and_takes_no_more(desk: DatabaseOrg) -> None:
     with one_batch(desk):
         answer = send(desk, desk.draft())
     desk.writer.close()
@@ -115,7 +117,7 @@ def test_closing_finishes_what_was_taken_and_takes_no_more(desk: Desk) -> None:
         send(desk, desk.draft())
 
 
-def test_a_writer_that_cannot_go_on_says_so_and_lets_no_caller_wait(desk: Desk) -> None:
+def test_a_writer_that_cannot_go_on_says_so_and_lets_no_caller_wait(desk: DatabaseOrg) -> None:
     desk.writer.watch(lambda _: [][0])
     with refuses("coordinator.closing"):
         send(desk, desk.draft()).result()
@@ -123,23 +125,23 @@ def test_a_writer_that_cannot_go_on_says_so_and_lets_no_caller_wait(desk: Desk) 
     assert not desk.writer.is_serving
 
 
-def test_time_passes_without_a_caller(desk: Desk) -> None:
+def test_time_passes_without_a_caller(desk: DatabaseOrg) -> None:
     desk.ask()
     for _ in range(4):
-        Office.wait(desk, DAY)
+        InMemoryOrg.wait(desk, DAY)
         eventually(lambda: desk.head.state.size == desk.state.size)
     assert not desk.head.state.open
     desk.check_stored()
 
 
-def test_a_veto_window_that_begins_later_and_ends_sooner_than_all_else_is_kept(desk: Desk) -> None:
+def test_a_veto_window_that_begins_later_and_ends_sooner_than_all_else_is_kept(desk: DatabaseOrg) -> None:
     desk.ask(version="0.9")
     assert desk.case(desk.release(action="break-glass")).is_witnessed
     desk.check_stored()
 
 
 @pytest.mark.parametrize("off", [HOUR, -HOUR, 1000 * DAY, -1000 * DAY])
-def test_a_clock_that_was_set_ends_nothing_and_calls_nothing_late(desk: Desk, off: timedelta) -> None:
+def test_a_clock_that_was_set_ends_nothing_and_calls_nothing_late(desk: DatabaseOrg, off: timedelta) -> None:
     asked = desk.ask()
     desk.clock_error = off
     with refuses("coordinator.read_only"):
@@ -152,7 +154,7 @@ def test_a_clock_that_was_set_ends_nothing_and_calls_nothing_late(desk: Desk, of
 
 
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
-def test_a_clock_that_is_wrong_from_the_start_ends_nothing(desk: Desk) -> None:
+def test_a_clock_that_is_wrong_from_the_start_ends_nothing(desk: DatabaseOrg) -> None:
     desk.ask()
     desk.stop()
     desk.clock_error = 1000 * DAY
@@ -163,7 +165,9 @@ def test_a_clock_that_is_wrong_from_the_start_ends_nothing(desk: Desk) -> None:
     desk.check_stored()
 
 
-def test_the_key_that_the_policy_names_signs_and_one_that_is_not_held_is_not_adopted(desk: Desk) -> None:
+def test_the_key_that_the_policy_names_signs_and_one_that_is_not_held_is_not_adopted(
+    desk: DatabaseOrg,
+) -> None:
     proposal = desk.propose(log=witnessed_log(by="log/2"))
     with refuses("coordinator.log_key"):
         desk.adopt(proposal)
@@ -174,7 +178,7 @@ def test_the_key_that_the_policy_names_signs_and_one_that_is_not_held_is_not_ado
     desk.check_stored()
 
 
-def test_without_its_key_a_log_is_only_read_until_the_next_one_begins(desk: Desk) -> None:
+def test_without_its_key_a_log_is_only_read_until_the_next_one_begins(desk: DatabaseOrg) -> None:
     desk.release()
     desk.keys, last = ["log/2"], desk.checkpoint()
     desk.restart()
@@ -191,14 +195,14 @@ def test_without_its_key_a_log_is_only_read_until_the_next_one_begins(desk: Desk
     assert desk.head.finished[0].checkpoint == last
 
 
-def test_one_batch_may_end_a_log_and_begin_the_next(desk: Desk) -> None:
+def test_one_batch_may_end_a_log_and_begin_the_next(desk: DatabaseOrg) -> None:
     asked, proposal = desk.draft(), desk.propose(log=witnessed_log(origin="log.acme.example/2"))
     with one_batch(desk):
         last_of_old = send(desk, asked)
         first_of_new = desk.writer.run(lambda batch: batch.step.adopt(proposal))
     assert (last_of_old.exception(), first_of_new.exception()) == (None, None)
-    Office.submit(desk, sign(asked, "rita"))
+    InMemoryOrg.submit(desk, sign(asked, "rita"))
     last = desk.checkpoint()
-    Office.adopt(desk, proposal)
+    InMemoryOrg.adopt(desk, proposal)
     desk.check_stored()
     assert desk.head.finished[0].checkpoint == last

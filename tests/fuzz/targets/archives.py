@@ -23,10 +23,10 @@ from tempfile import TemporaryFile
 from typing import Final
 
 from quorumseal_addons.inspect.contents.changes import find_changes
-from quorumseal_addons.inspect.contents.inventory import Format, Inventory
-from quorumseal_addons.inspect.contents.written_inventory import read_inventory_bytes, write_inventory
+from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, Inventory
+from quorumseal_addons.inspect.contents.inventory_encoding import read_inventory_bytes, write_inventory
 from quorumseal_addons.inspect.formats.artifact import read_artifact
-from quorumseal_addons.inspect.formats.unpacking import load_zstd
+from quorumseal_addons.inspect.formats.decompression import load_zstd
 from tests.fuzz.target import Target, check_honest
 from tests.inspect.archives import deb, entry, image, tar, with_checksum, zipped
 
@@ -97,14 +97,14 @@ _PACKAGES: Final = (
 )
 
 
-def _seen_by_python(data: bytes, format_: Format) -> Iterator[bytes]:
+def _seen_by_python(data: bytes, format_: ArchiveFormat) -> Iterator[bytes]:
     """Yield the contents that pip would write, up to where it would fail."""
     with suppress(Exception), warnings.catch_warnings(action="ignore"):
-        if format_ is Format.ZIP:
+        if format_ is ArchiveFormat.ZIP:
             with zipfile.ZipFile(io.BytesIO(data)) as archive:
                 named = (each for each in archive.infolist() if re.search(r"[^./]", each.filename))
                 yield from (archive.read(each) for each in named if not each.is_dir())
-        elif format_ is Format.ARCHIVE:
+        elif format_ is ArchiveFormat.ARCHIVE:
             with tarfile.open(fileobj=io.BytesIO(data)) as members:
                 files = (each for each in members if each.isreg() and re.search(r"[^./]", each.name))
                 yield from (file.read() for each in files if (file := members.extractfile(each)))

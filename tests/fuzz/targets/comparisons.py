@@ -11,8 +11,8 @@ from tempfile import TemporaryDirectory
 from typing import Final
 from unittest.mock import patch
 
-from quorumseal_addons.inspect.contents import reader
-from quorumseal_addons.inspect.diff.packages import ChangeReader, Package
+from quorumseal_addons.inspect.contents import sandboxed_reader
+from quorumseal_addons.inspect.diff.packages import DiffBuilder, Package
 from tests.fuzz.target import Target, check_honest
 from tests.fuzz.targets.archives import _NEXT, _PACKAGES, _WRAPPINGS, _files
 from tests.inspect.archives import entry, image, tar
@@ -23,7 +23,7 @@ _MAX_BYTES: Final = 4000
 
 def _compare_packages(wrapping: int, old: bytes, new: bytes) -> bool:
     (name, wrap), packages = _WRAPPINGS[wrapping], list[Package]()
-    changes = ChangeReader(None, until=math.inf)
+    changes = DiffBuilder(None, until=math.inf)
     with TemporaryDirectory() as folder:
         for path, files in (f"{folder}/old", old), (f"{folder}/new", new):
             Path(path).write_bytes(wrap(files))
@@ -53,7 +53,7 @@ def _stack_layers(*layers: bytes) -> bool:
     tars = [tar(*(_entry(*file) for file in _files(layer).items())) for layer in layers]
     with TemporaryDirectory() as folder:
         (path := Path(folder, "image.tar")).write_bytes(image(*tars))
-        found = reader.read_inventory(str(path), path.name, until=math.inf)
+        found = sandboxed_reader.read_inventory(str(path), path.name, until=math.inf)
     if found.incomplete or found.duplicates:
         return False
     shown = {file.digest for file in found.files.values()}
@@ -66,7 +66,7 @@ def _stack_layers(*layers: bytes) -> bool:
 def compare(data: bytes) -> bool:
     """The first byte chooses the kind.  Then come the files that both have, the old ones, and the new."""
     kind, (shared, old, new, *_) = sum(data[:1]) % 6, [*data[1:_MAX_BYTES].split(_OTHER), b"", b""]
-    with patch.object(reader, "run_confined", lambda work, **_: work()):
+    with patch.object(sandboxed_reader, "run_confined", lambda work, **_: work()):
         if kind < 3:
             return _compare_packages(6 + kind, shared + _NEXT + old, shared + _NEXT + new)
         return _stack_layers(shared, old, new)

@@ -22,49 +22,49 @@ from urllib.parse import unquote
 
 from google.protobuf.json_format import Parse, ParseError
 
-from coordinator.grpc_api.answers import Answers
-from coordinator.grpc_api.callers import Callers
-from coordinator.grpc_api.calls import Calls
-from coordinator.grpc_api.turns import Turn
+from coordinator.grpc_api.authentication import Authenticator
+from coordinator.grpc_api.caller_limits import ConcurrencySlot
+from coordinator.grpc_api.dispatch import CallDispatcher
+from coordinator.grpc_api.servicer import CoordinatorServicer
 from coordinator.log.recovery import import_log
 from coordinator.membership.membership import Membership, tend
-from coordinator.membership.papers import Voucher, put
+from coordinator.membership.store import EnrollmentCredential, put
 from coordinator.process.clock import LogClock
 from coordinator.process.limits import Limits
-from coordinator.publication.publisher import Publisher
-from coordinator.server.host import CoordinatorHost
+from coordinator.publication.bundle_writer import BundleWriter
+from coordinator.server.addon_host import CoordinatorHost
 from coordinator.storage.location import remember_location
 from coordinator.storage.storage import Storage
 from coordinator.writer.writer import Batch, Writer
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.document import canonical_json
-from quorumseal.refusal import Refusal
-from quorumseal.rules.notes import Block
-from quorumseal.value import replace
-from quorumseal.wire.call_tokens import CALL_HEADER, CallToken
+from quorumseal.rules.notes import KeyBlock
+from quorumseal.wire.auth_tokens import CALL_HEADER, AuthToken
 from quorumseal.wire.v1 import coordinator_pb2 as wire
-from quorumseal_addons.forges.door import Door
-from quorumseal_addons.forges.job_token import Ask
-from quorumseal_addons.pages.settings import PagesSettings
-from quorumseal_addons.pages.web.app import make_app
-from quorumseal_addons.release_key.shares.keeper import Keeper
-from tests.audit.desk import AuditedOffice
+from quorumseal_addons.ci.oidc_admission import OidcAdmission
+from quorumseal_addons.ci.oidc_token import JobRequestParams
+from quorumseal_addons.dashboard.settings import PagesSettings
+from quorumseal_addons.dashboard.web.app import make_app
+from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
+from tests.audit.harness import AuditHarness
+from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import MARKUP, Target, check_escaped, check_honest
-from tests.fuzz.thief import Theft, Thief
-from tests.governance.acme import enrolment
-from tests.stage.documents import DAY, approval, subject
-from tests.stage.issuer import Issuer, rsa_key
-from tests.stage.keys import key, secret
-from tests.stage.office import ROLES, TERMS
-from tests.stage.records import SCRIPT
+from tests.governance.harness import enrolment
+from tests.harness.documents import DAY, approval, subject
+from tests.harness.in_memory_org import ROLES, TERMS
+from tests.harness.keys import key, secret
+from tests.harness.oidc_issuer import FakeOidcIssuer, rsa_key
+from tests.harness.org_with_findings import SCRIPT
 
 _Result = TypeVar("_Result")
 _FOLDER: Final = Path(mkdtemp())
 atexit.register(shutil.rmtree, _FOLDER, ignore_errors=True)
 
-_JOBS: Final = Issuer().terms(machine="ci")
-_OFFICE: Final = AuditedOffice(notes=replace(TERMS, jobs=_JOBS.jobs, accounts=_JOBS.accounts).to_json())
+_JOBS: Final = FakeOidcIssuer().terms(machine="ci")
+_OFFICE: Final = AuditHarness(notes=replace(TERMS, jobs=_JOBS.jobs, accounts=_JOBS.accounts).to_json())
 _RELEASED: Final = _OFFICE.release()
 _OPEN: Final = _OFFICE.ask(version="2.0", notes=_OFFICE.because(MARKUP))
 _OFFICE.approve(
@@ -92,7 +92,9 @@ class _Site:
         with self._storage.writing() as transaction:
             remember_location(transaction.connection)
             for name, page in ("erin", None), ("dan", _PAGE):
-                invited = Voucher(name=name, key=key(f"{name}/invitation"), expires=_NOW + DAY, page=page)
+                invited = EnrollmentCredential(
+                    name=name, key=key(f"{name}/invitation"), expires=_NOW + DAY, page=page
+                )
                 put(transaction, invited.key.id, invited)
         self._database, self._first = sqlite3.connect(file), sqlite3.connect(":memory:")
         self._database.backup(self._first)
@@ -109,7 +111,7 @@ class _Site:
         self.writer._take_over()
         self.membership = Membership(self.writer)
         self.membership.refresh()
-        self.host: Any = CoordinatorHost(self.writer, Publisher(self.writer, ()), Path())
+        self.host: Any = CoordinatorHost(self.writer, BundleWriter(self.writer, ()), Path())
         self._stored = self._database.serialize()
 
     def end_input(self, *, may_change: bool) -> None:
@@ -145,8 +147,8 @@ def _without_defects() -> Iterator[None]:
 
 _METHODS: Final = {each.name: each for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods}
 _KEYS: Final = {"alice": "alice/witness", "erin": "erin/invitation", "mallory": "mallory"}
-_HEADERS: Final = {name: str(CallToken.make("acme", secret(each), at=_NOW)) for name, each in _KEYS.items()}
-_JOB_TOKEN: Final = Issuer().mint("any", "3.0", _NOW).decode()
+_HEADERS: Final = {name: str(AuthToken.make("acme", secret(each), at=_NOW)) for name, each in _KEYS.items()}
+_JOB_TOKEN: Final = FakeOidcIssuer().mint("any", "3.0", _NOW).decode()
 
 
 def _write_call(method: str, draft: bytes) -> bytes:
@@ -157,7 +159,7 @@ def _write_call(method: str, draft: bytes) -> bytes:
         line = b"".join(lines[int(mark[2]) :][:1])
         return b64encode(line) if mark[1] == b"b" else line.rpartition(b'"signatures":')[2][:-1]
 
-    for line in Thief(Theft.EVERYTHING).seal(draft)[:10]:
+    for line in Attacker(CompromiseLevel.EVERYTHING).seal(draft)[:10]:
         lines.append(re.sub(rb"<([bs])(\d)>", fill, line)[: 1 << 17])
     try:
         message = getattr(wire, _METHODS[method].input_type.name)()
@@ -174,21 +176,26 @@ async def _call(site: _Site, method: str, header: str, message: bytes) -> None:
         """Nobody waits for news."""
 
     async def abort(_: object, code: str, __: object) -> None:
-        raise Refusal(code)
+        raise QuorumsealError(code)
 
-    Keeper(site.host)
-    door, limits = Door(site.host, secret("ci")), Limits(stranger_seconds=0)
-    answers = Answers(site.writer, site.membership, site.host.published, site.host.handlers.get, limits)
-    calls = Calls(Callers(site.writer, site.membership, lambda: door.admit), limits)
+    ThresholdKeyManager(site.host)
+    door, limits = OidcAdmission(site.host, secret("ci")), Limits(stranger_seconds=0)
+    answers = CoordinatorServicer(
+        site.writer, site.membership, site.host.published, site.host.handlers.get, limits
+    )
+    calls = CallDispatcher(Authenticator(site.writer, site.membership, lambda: door.admit), limits)
     handler: Any = calls._handler(_METHODS[method], answers.by_call[method])
     context = SimpleNamespace(
         invocation_metadata=lambda: [(CALL_HEADER, header)], peer=str, read=read, write=ignore, abort=abort
     )
     with (
-        patch.object(Turn, "pause", ignore),
-        patch("coordinator.grpc_api.callers.MAX_REFUSALS_PER_SECOND", 1e9),
-        patch("quorumseal_addons.forges.door.fetch_keys", lambda _: {"first": rsa_key("first").public_key()}),
-        patch.object(Ask, "audience", "any"),  # the job's token is good for whatever it asks
+        patch.object(ConcurrencySlot, "pause", ignore),
+        patch("coordinator.grpc_api.authentication.MAX_REFUSALS_PER_SECOND", 1e9),
+        patch(
+            "quorumseal_addons.ci.oidc_admission.fetch_keys",
+            lambda _: {"first": rsa_key("first").public_key()},
+        ),
+        patch.object(JobRequestParams, "audience", "any"),  # the job's token is good for whatever it asks
     ):
         await (handler.stream_stream or handler.stream_unary)(None, context)
 
@@ -209,7 +216,7 @@ def read_call(data: bytes) -> bool:
                     _write_call(method, message) if message.startswith(b"{") else message,
                 )
             )
-        except Refusal as refusal:
+        except QuorumsealError as refusal:
             code = refusal.code
         site.end_input(may_change=code in ("", "log.rewound"))  # a proof that entries were lost is kept
     assert not code.startswith("coordinator."), code
@@ -221,7 +228,7 @@ def read_call(data: bytes) -> bool:
 
 def calls() -> Iterator[bytes]:
     reason, policy = _OFFICE.because("Faster."), _OFFICE.state.policy.digest
-    block = Block(
+    block = KeyBlock(
         signer="rita", signed_at=_NOW, policy=policy, owner="rita", keys=frozenset({key("rita").id})
     )
     asked, proposed = _OFFICE.draft(version="3.0", notes=reason), _OFFICE.propose().policy_payload

@@ -6,12 +6,18 @@ import math
 from collections.abc import Iterable
 from typing import Final
 
-from quorumseal.terminal.layout import Look
-from quorumseal_addons.inspect.diff.change import MAX_LINE_CHARS, Change, ChangedFile, Fate, Line
+from quorumseal.terminal.layout import OutputStyle
+from quorumseal_addons.inspect.diff.html import draw_page
 from quorumseal_addons.inspect.diff.lines import compare_texts
-from quorumseal_addons.inspect.diff.page import draw_page
-from quorumseal_addons.inspect.diff.places import Places
+from quorumseal_addons.inspect.diff.model import (
+    MAX_LINE_CHARS,
+    ChangedFile,
+    ChangeKind,
+    DiffLine,
+    ReleaseDiff,
+)
 from quorumseal_addons.inspect.diff.screen import draw_change
+from quorumseal_addons.inspect.diff.warning_locations import WarningLocations
 from quorumseal_addons.inspect.findings import warning
 from tests.fuzz.target import MARKUP, Target, check_escaped, check_honest, check_shown, refusing
 
@@ -26,7 +32,7 @@ def _split(text: bytes) -> list[tuple[str, int]]:
     return [(each[:120], len(each)) if len(each) > MAX_LINE_CHARS else (each, 0) for each in lines]
 
 
-def _apply(lines: Iterable[Line], old: list[tuple[str, int]]) -> list[tuple[str, int]]:
+def _apply(lines: Iterable[DiffLine], old: list[tuple[str, int]]) -> list[tuple[str, int]]:
     new = list[tuple[str, int]]()
     for line in lines:
         while len(new) < line.number - 1:
@@ -43,15 +49,15 @@ def show_difference(data: bytes) -> None:
     first, _, texts = data[1:_MAX_BYTES].partition(b"\n")
     name, (old, _, new) = first.decode(errors="surrogateescape"), texts.partition(_NEXT)
     findings = (warning("script", "It runs a script", [f"{name}: node setup.js"]),)
-    point_to = Places(findings, [name]).point_to
+    point_to = WarningLocations(findings, [name]).point_to
     hunks = tuple(tuple(map(point_to, each)) for each in compare_texts(old, new, until=math.inf))
-    file = ChangedFile(name=name, change=Fate.CHANGED, hunks=hunks)
+    file = ChangedFile(name=name, change=ChangeKind.CHANGED, hunks=hunks)
     check_honest(_apply(file.lines, _split(old)) == _split(new), hunks)
-    change = Change(title=name, findings=findings, files=(file,))
+    change = ReleaseDiff(title=name, findings=findings, files=(file,))
     if sum(data[:1]) % 2:
         check_escaped(draw_page(change).encode())
     else:
-        check_shown(*draw_change(change, Look()).split("\n"))
+        check_shown(*draw_change(change, OutputStyle()).split("\n"))
 
 
 def differences() -> list[bytes]:

@@ -9,27 +9,27 @@ from datetime import UTC, datetime
 from functools import cache
 from typing import Final
 
+from quorumseal.errors import QuorumsealError, quoted
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_file
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.kernel.trust import read_trust
 from quorumseal.proofs.log.cosignature import Cosigner, read_cosignatures
-from quorumseal.proofs.log.note import open_checkpoint, sign_note
+from quorumseal.proofs.log.signed_note import open_checkpoint, sign_note
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.document import canonical_json, read_json
-from quorumseal.refusal import Refusal, quoted
-from quorumseal.terminal.foreign_text import as_name, as_word, lookalike_warning, visible
-from quorumseal.value import replace
+from quorumseal.terminal.untrusted_text import as_name, as_word, lookalike_warning, visible
 from quorumseal.wire.messages import read_object
+from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import SEEDS, Target, check_honest, check_shown, refusing
-from tests.fuzz.thief import Theft, Thief
-from tests.stage import acme
-from tests.stage.keys import secret
+from tests.harness import example_org
+from tests.harness.keys import secret
 
 _ORIGIN: Final = "log.acme.example/1"
 _SECONDS: Final = 1799053260
-_NOTE: Final[bytes] = json.loads(Thief(Theft.EVERYTHING).seal(b"entry\n<c0 %d alice bob>" % _SECONDS)[1])[0][
-    "checkpoint"
-].encode()
+_NOTE: Final[bytes] = json.loads(
+    Attacker(CompromiseLevel.EVERYTHING).seal(b"entry\n<c0 %d alice bob>" % _SECONDS)[1]
+)[0]["checkpoint"].encode()
 
 
 def read_trust_file(data: bytes) -> None:
@@ -41,7 +41,7 @@ def read_trust_file(data: bytes) -> None:
 
 
 def trust_files() -> list[bytes]:
-    trust = acme.FIRST.trust()
+    trust = example_org.FIRST.trust()
     whole = replace(trust, oldest_policy=trust.root, status_url="https://acme.example/status.json")
     return [write_file(trust), json.dumps(json.loads(write_file(whole)), indent=1).encode()]
 
@@ -81,7 +81,7 @@ def _honest_keys() -> list[Key]:
 def read_signature(data: bytes) -> None:
     listed = _listed(data)
     if (key := load_key(listed)) is None:
-        raise Refusal("key.malformed")
+        raise QuorumsealError("key.malformed")
     key.verify(data.partition(b"\n")[2], b"message")
     check_honest(listed in _honest_keys(), listed)
 

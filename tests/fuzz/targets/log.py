@@ -9,44 +9,44 @@ from functools import cache
 from types import SimpleNamespace
 from typing import Any, Final
 
-from quorumseal.governance.commented_file import write_plan
-from quorumseal.governance.description import describe
-from quorumseal.governance.differences import compare_policies
-from quorumseal.governance.founding import draft_founding, read_founders
-from quorumseal.governance.plan import plan_of
-from quorumseal.governance.policy_file import read_plan
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.frozen import replace
+from quorumseal.governance.bootstrap import draft_founding, read_founders
+from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_diff import compare_policies
+from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.policy_summary import describe
+from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.documents import write_payload
 from quorumseal.kernel.entries import EntryType, read_entry
-from quorumseal.kernel.files import File
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.statements import Request
-from quorumseal.kernel.verifier import Question, VerifiedRelease, verify
+from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
 from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.record.attached import Attached
+from quorumseal.record.attachments import AttachmentSet
 from quorumseal.record.requests import record_requests
-from quorumseal.refusal import Refusal, require
-from quorumseal.rules.cases import load_case
-from quorumseal.rules.history import MemoryStore
-from quorumseal.rules.notes import Block, Extension, Reminder
+from quorumseal.rules.ceremony_state import load_case
+from quorumseal.rules.log_store import MemoryStore
+from quorumseal.rules.notes import Extension, KeyBlock, Reminder
 from quorumseal.rules.policies import read_policy
 from quorumseal.rules.state import LogState, advance, begin, read_snapshot, write_snapshot
-from quorumseal.rules.step import Step, next_change
-from quorumseal.value import replace
+from quorumseal.rules.state_machine import CoordinatorStateMachine, next_change
 from quorumseal.wire.messages import read_object
-from quorumseal_addons.pages.phone.answers import take_decision, take_enrolment
-from quorumseal_addons.release_key.copies.statement import open_statement, write_statement
+from quorumseal_addons.dashboard.phone.handlers import take_decision, take_enrolment
+from quorumseal_addons.release_key.platform_signing.statement import open_statement, write_statement
+from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import Target, check_honest, refusing
-from tests.fuzz.thief import Theft, Thief
-from tests.governance.acme import FILE, enrolment, first_proposal
-from tests.stage.documents import ARTIFACT, DAY, START, approval, names, rejection, subject
-from tests.stage.issuer import Issuer
-from tests.stage.keys import key, owner, secret
-from tests.stage.office import ROLES, Office
+from tests.governance.harness import FILE, enrolment, first_proposal
+from tests.harness.documents import ARTIFACT, DAY, START, approval, names, rejection, subject
+from tests.harness.in_memory_org import ROLES, InMemoryOrg
+from tests.harness.keys import key, owner, secret
+from tests.harness.oidc_issuer import FakeOidcIssuer
 
 _MEMBERS: Final = ("alice", "bob", "carol", "rita", "ci", "bob/phone")
-_OFFICE: Final = Office(release_keys=(ReleaseKey(key=key("release-key"), products=names("widget")),))
+_OFFICE: Final = InMemoryOrg(release_keys=(ReleaseKey(key=key("release-key"), products=names("widget")),))
 _RELEASED: Final = _OFFICE.release()
 _BUNDLE: Final = _OFFICE.bundle(_RELEASED)
 _OPEN: Final[Request] = _OFFICE.ask(version="2.0")
@@ -59,8 +59,10 @@ def _check_still_readable(state: LogState, store: MemoryStore) -> None:
         next_change(state)
         read_snapshot(write_snapshot(state), store)
         for name in (each.ceremony for each in opening if each.ceremony and not each.previous):
-            list(record_requests([load_case(store, name)], {}, state, store, Attached({}), at=_OFFICE.now))
-    except Refusal as refusal:
+            list(
+                record_requests([load_case(store, name)], {}, state, store, AttachmentSet({}), at=_OFFICE.now)
+            )
+    except QuorumsealError as refusal:
         raise AssertionError("the log can no longer be read") from refusal
 
 
@@ -84,22 +86,22 @@ def _draft_log() -> tuple[bytes, frozenset[tuple[bytes, bytes]]]:
             by = b" ".join(labels[each.keyid] for each in envelope.signatures)
             marks[written] = b"<e%d %b>" % (add(envelope.payload), by)
         lines.append(b"!<t%d>" % add(logged.entry.data))
-    owners = Thief(Theft.EVERYTHING)
+    owners = Attacker(CompromiseLevel.EVERYTHING)
     owners.seal(draft := b"\n".join(lines))
     return draft, frozenset(owners.signed)
 
 
 def read_log(data: bytes) -> None:
     """A draft, as in ``thief``; its lines that begin with ``!`` are the entries."""
-    theft, store, at = Theft(2 + sum(data[:1]) % 2), MemoryStore(), START + 30 * DAY
-    lines = Thief(theft, _draft_log()[1]).seal(data[1:])
+    theft, store, at = CompromiseLevel(2 + sum(data[:1]) % 2), MemoryStore(), START + 30 * DAY
+    lines = Attacker(theft, _draft_log()[1]).seal(data[1:])
     entries = [read_entry(line[1:]) for line in lines if line.startswith(b"!")]
     require(bool(entries), "log.empty")
     state = begin(entries[0], store, pinned=None, at=at)
     for entry in entries[1:]:
         state = advance(state, entry, store, at=at)
     _check_still_readable(state, store)
-    if theft is not Theft.EVERYTHING and state.root == _OFFICE.state.root:
+    if theft is not CompromiseLevel.EVERYTHING and state.root == _OFFICE.state.root:
         committed = {each.ceremony for each in entries if each.type is EntryType.COMMIT}
         check_honest(state.policy == _OFFICE.state.policy and committed <= {_RELEASED.digest}, committed)
 
@@ -109,7 +111,7 @@ def _submit(envelope: Envelope, by: str) -> None:
     store = copy(_OFFICE.store)
     store.entries, store._labelled = [*store.entries], copy(store._labelled)
     store._labelled.update({label: [*found] for label, found in store._labelled.items()})
-    step = Step(_OFFICE.state, store, at=_OFFICE.now)
+    step = CoordinatorStateMachine(_OFFICE.state, store, at=_OFFICE.now)
     statement = step.submit(envelope)
     assert step.state is not None
     if len(store.entries) > len(_OFFICE.store.entries):
@@ -131,7 +133,7 @@ def statements() -> Iterator[bytes]:
         _OFFICE.draft(version="3.0"),
         Extension(**said, request=_OPEN.digest, deadline=at + 4 * DAY),
         Reminder(**said, request=_OPEN.digest),
-        Block(**said, policy=policy, owner="rita", keys=frozenset({key("rita").id})),
+        KeyBlock(**said, policy=policy, owner="rita", keys=frozenset({key("rita").id})),
     ):
         yield b"\3" + write_payload(document)
     yield b"\0" + approval("alice", _OPEN, at, ROLES).payload
@@ -192,7 +194,7 @@ def read_policy_text(data: bytes) -> None:
 
 
 def policies() -> Iterator[bytes]:
-    with_jobs = FILE + Issuer().policy_lines(machine="ci")
+    with_jobs = FILE + FakeOidcIssuer().policy_lines(machine="ci")
     first = first_proposal(with_jobs)
     assert first.root is not None
     written = re.sub(r"(?m)^ *#.*\n|^\n", "", write_plan(plan_of(first.root, first.policy)))
@@ -201,7 +203,7 @@ def policies() -> Iterator[bytes]:
 
 @cache
 def _release() -> VerifiedRelease:
-    question = Question(files=(File(path=ARTIFACT, sha256=subject().digest.sha256),))
+    question = VerificationInput(files=(ArtifactFile(path=ARTIFACT, sha256=subject().digest.sha256),))
     return verify(_BUNDLE, _OFFICE.trust, question, status=None, at=_OFFICE.now)
 
 

@@ -5,15 +5,15 @@ from collections.abc import Iterator
 from typing import Final
 from unittest.mock import Mock, patch
 
+from quorumseal.addon_api import images, inspectors
 from quorumseal.artifacts.image_parser import MANIFEST, Descriptor, Image, Platform, read_configuration
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import read_file, write_file
 from quorumseal.proofs.strict_json.document import canonical_json
 from quorumseal.record.findings import arrange_findings, read_findings, write_findings
-from quorumseal.record.marks import Mark
-from quorumseal.seams import images, inspectors
-from quorumseal_addons.images import description
-from quorumseal_addons.inspect.evidence import judgement
+from quorumseal.record.severity import Severity
+from quorumseal_addons.images import lookup_worker
+from quorumseal_addons.inspect.evidence import evaluation
 from quorumseal_addons.inspect.findings import claim, merge_findings, warning, write_answer
 from tests.fuzz.target import Target, check_honest, check_shown
 from tests.inspect.samples import sample
@@ -38,14 +38,14 @@ def _describe(_: str, question: bytes, **__: object) -> bytes:
         )
         return Image(digest=digest, platforms=(platform,), is_index=False)
 
-    with patch.multiple(description, Repository=Mock(), inspect_image=find):
-        found = description.describe_all(read_file(question, images.WantedImages).images)
+    with patch.multiple(lookup_worker, Repository=Mock(), inspect_image=find):
+        found = lookup_worker.describe_all(read_file(question, images.ImageQueries).images)
         return write_file(images.ImageDescriptions(images=tuple(found)))
 
 
 def _read_descriptions(answer: bytes) -> bool:
     with patch.object(images, "ask_child", lambda *_, **__: answer):
-        described = images.describe([images.WantedImage(address=_PINNED.decode())])
+        described = images.describe([images.ImageQuery(address=_PINNED.decode())])
     found = {artifact.digest.sha256.hex() for image in described for artifact in image.artifacts}
     check_honest(all(digest.encode() in answer for digest in found), found)
     return True
@@ -61,9 +61,9 @@ def _read_inspection(answer: bytes) -> bool:
 
 
 def _read_claims(answer: bytes) -> bool:
-    with patch.object(judgement, "run_confined", lambda *_, **__: answer):
-        found = judgement.judge_evidence(sample(checks=judgement.CHECKS), until=0)
-    is_proved = any(each.mark is Mark.PROVED for each in merge_findings(found.findings))
+    with patch.object(evaluation, "run_confined", lambda *_, **__: answer):
+        found = evaluation.judge_evidence(sample(checks=evaluation.CHECKS), until=0)
+    is_proved = any(each.mark is Severity.PROVED for each in merge_findings(found.findings))
     check_honest(not is_proved and "provenance" not in found.passed, found)
     return bool(found.passed)
 
@@ -73,15 +73,15 @@ def read_output(data: bytes) -> bool:
     readers = _read_descriptions, _read_inspection, _read_claims
     try:
         return readers[sum(data[:1]) % len(readers)](data[1:])
-    except ExplainedError as refusal:
+    except UserFacingError as refusal:
         check_shown(str(refusal))
         return False
 
 
 def outputs() -> Iterator[bytes]:
-    wanted = images.WantedImages(images=(images.WantedImage(address=_PINNED.decode()),))
+    wanted = images.ImageQueries(images=(images.ImageQuery(address=_PINNED.decode()),))
     yield b"\0" + _describe("", write_file(wanted))
-    inspection = inspectors.Inspection(
+    inspection = inspectors.InspectionResult(
         findings=_FINDINGS, checks=frozenset({"tests"}), failed=frozenset({"scan"})
     )
     yield b"\1" + canonical_json(inspection.to_json())

@@ -10,14 +10,14 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
+from quorumseal.errors import require
 from quorumseal.kernel.documents import write_file
-from quorumseal.refusal import require
 from quorumseal_addons.audit import check_command
 from quorumseal_addons.audit.pack import CHECKSUMS, LOG, MANIFEST
-from tests.audit.desk import AuditedOffice, hand_over, run
+from tests.audit.harness import AuditHarness, hand_over, run
 from tests.fuzz.target import Target, check_honest, check_shown, refusing
 
-_OFFICE: Final = AuditedOffice()
+_OFFICE: Final = AuditHarness()
 _OFFICE.release(notes=_OFFICE.because("Faster."))
 _NAME: Final = re.compile(rb"(?!\.)[^/\0]{1,99}(/(?!\.)[^/\0]{1,99}){0,4}")
 

@@ -18,21 +18,23 @@ from pathlib import Path
 from subprocess import PIPE, Popen
 from typing import Any, Final
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.documents import write_payload
 from quorumseal.proofs.strict_json.values import digest_of
 from quorumseal.record.findings import Finding, read_findings, write_findings
-from quorumseal.record.marks import Mark
+from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import SALT_BYTES
 from quorumseal.rules.notes import RequestNotes
-from quorumseal.value import replace
-from quorumseal_addons.pages.phone.page_file import write_page
+from quorumseal_addons.dashboard.phone.page_file import write_page
+from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import Target, check_honest
-from tests.fuzz.thief import Theft, Thief
-from tests.stage.authenticators import PAGE
-from tests.stage.documents import DAY, START, approval, need, rejection, request, rule, signer, with_digest
-from tests.stage.office import POLICY, ROOT
+from tests.harness.authenticators import PAGE
+from tests.harness.documents import DAY, START, approval, need, rejection, request, rule, signer, with_digest
+from tests.harness.in_memory_org import POLICY, ROOT
 
-_ALARM: Final = Finding(code="script", mark=Mark.ALARM, says="It runs a script", quotes=("node setup.js",))
+_ALARM: Final = Finding(
+    code="script", mark=Severity.ALARM, says="It runs a script", quotes=("node setup.js",)
+)
 _SALT: Final = b"s" * SALT_BYTES
 _QUORUM: Final = (need("engineering", 2), need("product", checks="scan"))
 _POLICY: Final = with_digest(
@@ -84,7 +86,7 @@ def _write_draft() -> bytes:
 
 
 _DRAFT: Final = _write_draft()
-_OWNERS: Final = Thief(Theft.EVERYTHING)
+_OWNERS: Final = Attacker(CompromiseLevel.EVERYTHING)
 _TRUE_LINES: Final = _OWNERS.seal(_DRAFT)
 _last: Final[dict[str, Any]] = {"blocks": (), "seconds": 0}
 """What Node has last answered."""
@@ -116,8 +118,8 @@ def _look(lines: list[bytes]) -> Any:
 
 def read_answer(data: bytes) -> bool:
     _last["blocks"] = ()
-    theft = Theft(sum(data[:1]) % len(Theft))
-    lines = Thief(theft, frozenset(_OWNERS.signed)).seal(data[1:])
+    theft = CompromiseLevel(sum(data[:1]) % len(CompromiseLevel))
+    lines = Attacker(theft, frozenset(_OWNERS.signed)).seal(data[1:])
     if len(lines) <= _REQUEST_LINE or (seen := _look(lines)) is None:
         return False
     if seen["policy"] != _POLICY.digest:  # whoever made that link can have the page draw any organisation
@@ -127,7 +129,7 @@ def read_answer(data: bytes) -> bool:
     drawn = "".join(seen["drawn"])
     offers = [each for each in seen["buttons"] if not each.startswith(("Reject", "Veto"))]
     check_honest(not any(unicodedata.category(each).startswith("C") for each in drawn), ascii(drawn))
-    if theft is not Theft.EVERYTHING:
+    if theft is not CompromiseLevel.EVERYTHING:
         check_honest(
             set(seen["decisions"]) <= _HONEST | ({"rejection bob"} if theft.has(b"bob") else set()), seen
         )
@@ -141,11 +143,11 @@ def read_answer(data: bytes) -> bool:
 def drafts() -> Iterator[bytes]:
     """After any change of the request, the devices' decisions are false, and nothing is offered."""
     without_devices = re.sub(rb'(<e7 bob>),.*?(],"attachments)', rb"\1\2", _DRAFT)
-    for theft in Theft.NOTHING, Theft.ALL_BUT_A_QUORUM:
+    for theft in CompromiseLevel.NOTHING, CompromiseLevel.ALL_BUT_A_QUORUM:
         yield from (bytes([theft]) + each for each in (without_devices, _DRAFT))
     before, _, after = without_devices.rpartition(b'"action":"release"')
     for action in b"release", b"revoke", b"break-glass", b"hold":
-        yield b'%c%b"action":"%b"%b' % (Theft.EVERYTHING, before, action, after)
+        yield b'%c%b"action":"%b"%b' % (CompromiseLevel.EVERYTHING, before, action, after)
 
 
 TARGETS: Final = {

@@ -11,12 +11,12 @@ from typing import Final
 
 from quorumseal.artifacts.image_parser import INDEX, MANIFEST
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal_addons.images import attachments
+from quorumseal_addons.images import referrers
 from quorumseal_addons.images.image import inspect_image
 from quorumseal_addons.images.registry import Repository
 from quorumseal_addons.inspect.contents.registry_images import _save
 from tests.fuzz.target import Target, check_honest, refusing
-from tests.fuzz.targets.exchanges import NEXT, listening, ok
+from tests.fuzz.targets.http_exchanges import NEXT, listening, ok
 from tests.fuzz.targets.servers import _repository
 
 _IMAGE: Final = digest_of(b"{}")
@@ -24,7 +24,7 @@ _MARK: Final = {"ours": "a"}
 
 
 def _fetch_attachments(repository: Repository, answers: bytes) -> None:
-    for data in attachments.fetch_attachments(repository, _IMAGE, "kind"):
+    for data in referrers.fetch_attachments(repository, _IMAGE, "kind"):
         check_honest(digest_of(data).encode() in answers, data)
 
 
@@ -43,9 +43,9 @@ def _save_layers(repository: Repository, _: bytes) -> None:
 _CALLS: Final[tuple[Callable[[Repository, bytes], None], ...]] = (
     _fetch_attachments,
     _save_layers,
-    lambda repository, _: attachments.push_attachment(repository, _IMAGE, "kind", b"a"),
-    lambda repository, _: attachments.remove_attachments(repository, _IMAGE, "kind", _MARK),
-    lambda repository, _: attachments.remove_signatures(repository, _IMAGE, _MARK),
+    lambda repository, _: referrers.push_attachment(repository, _IMAGE, "kind", b"a"),
+    lambda repository, _: referrers.remove_attachments(repository, _IMAGE, "kind", _MARK),
+    lambda repository, _: referrers.remove_signatures(repository, _IMAGE, _MARK),
 )
 
 

@@ -15,17 +15,17 @@ from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
 from cryptography.hazmat.primitives.hashes import SHA256
 
 from quorumseal.artifacts.image_parser import INDEX, MANIFEST
-from quorumseal.cli.http_client import HttpAnswer, HttpClient, NoAnswerError, fetch
+from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.refusal import Refusal
-from quorumseal_addons.forges.job_token import fetch_keys, open_token
-from quorumseal_addons.images import description
+from quorumseal.system.http_client import HttpClient, HttpRequestError, HttpResponse, fetch
+from quorumseal_addons.ci.oidc_token import fetch_keys, open_token
+from quorumseal_addons.images import lookup_worker
 from quorumseal_addons.images.reference import read_reference
 from quorumseal_addons.images.registry import Repository
-from quorumseal_addons.timestamps.tokens import open_answer
+from quorumseal_addons.timestamps.rfc3161 import open_answer
 from tests.fuzz.target import SEEDS, Target, check_honest, refusing
-from tests.stage.documents import START
-from tests.stage.issuer import Issuer, encode, rsa_key
+from tests.harness.documents import START
+from tests.harness.oidc_issuer import FakeOidcIssuer, encode, rsa_key
 
 _NEXT: Final = b"\n----\n"
 _MAX_BYTES: Final = 100
@@ -48,8 +48,8 @@ def answering(data: bytes) -> Iterator[None]:
 
     with (
         patch.object(HttpClient, "open_socket", open_socket),
-        patch("quorumseal.cli.http_client._find_proxy", lambda _: None),
-        patch("quorumseal.cli.http_client.tls_context", lambda _: _NoTls),
+        patch("quorumseal.system.http_client._find_proxy", lambda _: None),
+        patch("quorumseal.system.http_client.tls_context", lambda _: _NoTls),
     ):
         yield
 
@@ -123,15 +123,15 @@ def read_image(data: bytes) -> None:
         documents["latest"] = documents[digest_of(line)] = line
         digests.append(digest_of(line).encode())
 
-    def send(_: Repository, __: str, address: Any, *___: object) -> HttpAnswer:
+    def send(_: Repository, __: str, address: Any, *___: object) -> HttpResponse:
         body = documents.get(address.target.rpartition("/")[2])
         kind = INDEX if b'"manifests"' in (body or b"") else MANIFEST
-        return HttpAnswer(
+        return HttpResponse(
             status=404 if body is None else 200, headers={"content-type": kind}, body=body or b""
         )
 
     with patch.object(Repository, "_send", send):
-        found = description._describe(
+        found = lookup_worker._describe(
             read_reference("a.example/widget"), None, "widget", digests[-2:][0].decode(), 60
         )
     json.dumps(found.to_json(), ensure_ascii=False).encode()
@@ -167,11 +167,11 @@ def read_timestamp(data: bytes) -> None:
     check_honest(found.latest == START, found)
 
 
-_ISSUERS: Final = Issuer(forge="github"), Issuer(forge="gitlab")
+_ISSUERS: Final = FakeOidcIssuer(forge="github"), FakeOidcIssuer(forge="gitlab")
 _HEADER: Final = b'{"alg":"RS256","kid":"first"}'
 
 
-def _claims(issuer: Issuer) -> bytes:
+def _claims(issuer: FakeOidcIssuer) -> bytes:
     return json.dumps(issuer.claims("audience", at=START), separators=(",", ":")).encode()
 
 
@@ -200,7 +200,7 @@ def job_tokens() -> list[bytes]:
 
 
 TARGETS: Final = {
-    "http": Target(refusing(read_answers, NoAnswerError, Refusal), answers),
+    "http": Target(refusing(read_answers, HttpRequestError, QuorumsealError), answers),
     "images": Target(refusing(read_image), images),
     "timestamps": Target(refusing(read_timestamp), lambda: [(SEEDS / "timestamp.tsr").read_bytes()]),
     "job-tokens": Target(refusing(read_job_token), job_tokens),

@@ -8,28 +8,28 @@ from tempfile import TemporaryDirectory
 from typing import Final
 from unittest.mock import patch
 
-from quorumseal.cli.http_client import HttpClient, read_http_address
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
 from quorumseal.kernel.documents import write_file
-from quorumseal.keys.key_service import _PROBE, ServiceKey
-from quorumseal_addons.notifications.mail import Mail, MailSecurity
-from quorumseal_addons.notifications.notification import NotTakenError
-from quorumseal_addons.notifications.webhooks import Webhook
-from quorumseal_addons.release_key import questions
+from quorumseal.keys.kms import _PROBE, KmsKey
+from quorumseal.system.http_client import HttpClient, read_http_address
+from quorumseal_addons.notifications.email_channel import EmailChannel, SmtpSecurity
+from quorumseal_addons.notifications.notification import DeliveryError
+from quorumseal_addons.notifications.webhooks import WebhookChannel
+from quorumseal_addons.release_key import signing_protocol
 from tests.fuzz.target import Target, check_honest, check_shown
 from tests.fuzz.targets.servers import answering
+from tests.harness.documents import START
+from tests.harness.keys import secret
 from tests.notifications.test_channels import MESSAGE
-from tests.stage.documents import START
-from tests.stage.keys import secret
 
 _SIGNATURE: Final = secret("log").sign(_PROBE)
 
 
 def _send_mail(answers: bytes) -> None:
-    mail = Mail(
+    mail = EmailChannel(
         host="mail.acme.example",
         port=25,
-        security=MailSecurity.PLAIN,
+        security=SmtpSecurity.PLAIN,
         sender="quorumseal@acme.example",
         login=("quorumseal", "hunter2"),
         mailboxes={"alice": "alice@acme.example"},
@@ -42,28 +42,28 @@ def _send_mail(answers: bytes) -> None:
 def _post(answer: bytes) -> None:
     address = read_http_address("https://hooks.acme.example/a")
     with answering(answer):
-        Webhook(address=address, only=None, client=HttpClient(seconds=60), secrets=()).deliver(
+        WebhookChannel(address=address, only=None, client=HttpClient(seconds=60), secrets=()).deliver(
             MESSAGE, at=START
         )
 
 
 def _sign(line: bytes) -> None:
     """A library reads the service's answer, in a process that writes this line."""
-    with TemporaryDirectory() as folder, patch.object(ServiceKey, "_ask", lambda *_: line):
+    with TemporaryDirectory() as folder, patch.object(KmsKey, "_ask", lambda *_: line):
         Path(folder, "key").write_bytes(secret("log").public.to_pem())
-        check_honest(ServiceKey(f"hv:log/1#{folder}/key").sign(_PROBE) == _SIGNATURE, line)
+        check_honest(KmsKey(f"hv:log/1#{folder}/key").sign(_PROBE) == _SIGNATURE, line)
 
 
 def _ask_machine(said: bytes) -> None:
-    with patch.object(questions, "_run", lambda *_: (not said.startswith(b"{"), said, said)):
-        questions.ask([], questions.MachineQuestion(bundle=b"", status=b""))
+    with patch.object(signing_protocol, "_run", lambda *_: (not said.startswith(b"{"), said, said)):
+        signing_protocol.ask([], signing_protocol.SignRequest(bundle=b"", status=b""))
 
 
 def read_answer(data: bytes) -> bool:
     """The first byte chooses who answers."""
     try:
         (_send_mail, _post, _sign, _ask_machine)[sum(data[:1]) % 4](data[1:])
-    except (NotTakenError, ExplainedError) as refusal:
+    except (DeliveryError, UserFacingError) as refusal:
         check_shown(refusal.reason)
         return False
     return True
@@ -75,7 +75,7 @@ def answers() -> Iterator[bytes]:
         yield b"0" + greeting + b"235 a\r\n250 a\r\n250 a\r\n354 a\r\n250 a\r\n221 a\r\n"
     yield b"1HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
     yield b"2signature %b\n" % _SIGNATURE.hex().encode()
-    yield b"3" + write_file(questions.Answer(signatures=(_SIGNATURE,)))
+    yield b"3" + write_file(signing_protocol.SignResponse(signatures=(_SIGNATURE,)))
 
 
 TARGETS: Final = {"services": Target(read_answer, answers)}

@@ -9,15 +9,15 @@ from types import SimpleNamespace
 from typing import Any, Final
 from unittest.mock import Mock, patch
 
-from quorumseal.cli.refusals import ExplainedError
-from quorumseal_addons.release_key.copies import unpacker
-from quorumseal_addons.release_key.copies.archive import Incoming
-from quorumseal_addons.release_key.copies.signing import _take_approved
+from quorumseal.errors import UserFacingError
+from quorumseal_addons.release_key.platform_signing import unpacker
+from quorumseal_addons.release_key.platform_signing.archive import ArchiveReader
+from quorumseal_addons.release_key.platform_signing.signing import _take_approved
 from tests.fuzz.target import Target, check_honest, check_shown
 from tests.fuzz.targets.archives import with_checksums
+from tests.harness.documents import START, request, subject
+from tests.harness.in_memory_org import POLICY
 from tests.inspect.archives import entry, tar
-from tests.stage.documents import START, request, subject
-from tests.stage.office import POLICY
 
 _FILES: Final = {"a.tgz": b"a", "b/c.deb": b"c"}
 _APPROVED: Final = request("rita", POLICY, START, artifacts=tuple(subject(*each) for each in _FILES.items()))
@@ -36,14 +36,14 @@ def take_files(data: bytes) -> bool:
     """If the first byte is odd, the archive has taken the process over, which writes the rest."""
     told, code = (data[1:], 0) if sum(data[:1]) % 2 else _unpack(with_checksums(data[1:]))
     child: Any = SimpleNamespace(wait=lambda: code)
-    incoming = Incoming(child, io.BytesIO(told))
+    incoming = ArchiveReader(child, io.BytesIO(told))
     with TemporaryDirectory() as place:
         (folder := Path(place, "a/b")).mkdir(parents=True)
         try:
             incoming.read_document()
             incoming.read_document()
             copies = _take_approved(incoming, _APPROVED, folder)
-        except ExplainedError as refusal:
+        except UserFacingError as refusal:
             check_shown(refusal.reason)
             return False
         check_honest({name: each.read_bytes() for name, each in copies.items()} == _FILES, copies)

@@ -6,33 +6,33 @@ from contextlib import suppress
 from functools import cache, lru_cache, partial
 from typing import Any, Final
 
-from quorumseal.kernel.files import File
+from quorumseal.errors import QuorumsealError
+from quorumseal.kernel.artifact_files import ArtifactFile
 from quorumseal.kernel.status import VerifiedStatus, check_fresh, merge_statuses, open_status
-from quorumseal.kernel.trust import Trust
-from quorumseal.kernel.verifier import Question, VerifiedRelease, verify
+from quorumseal.kernel.trust import TrustFile
+from quorumseal.kernel.verifier import VerificationInput, VerifiedRelease, verify
 from quorumseal.proofs.strict_json.values import digest_of
-from quorumseal.refusal import Refusal
+from tests.fuzz.attacker import CompromiseLevel, honest_drafts, seal
 from tests.fuzz.target import Target, check_honest
-from tests.fuzz.thief import Theft, honest_drafts, seal
-from tests.stage.documents import ARTIFACT, DAY, MINUTE, START, subject
+from tests.harness.documents import ARTIFACT, DAY, MINUTE, START, subject
 
 AT: Final = START + 60 * MINUTE
-QUESTION: Final = Question(
-    files=(File(path=ARTIFACT, sha256=subject(ARTIFACT).digest.sha256),), allow_break_glass=True
+QUESTION: Final = VerificationInput(
+    files=(ArtifactFile(path=ARTIFACT, sha256=subject(ARTIFACT).digest.sha256),), allow_break_glass=True
 )
 
 
 @lru_cache
-def trust_in(root: bytes) -> Trust:
+def trust_in(root: bytes) -> TrustFile:
     ages: dict[str, Any] = {"max_signed_age": DAY, "max_witnessed_age": DAY}
-    return Trust(organisation="acme", root=digest_of(root), status_required=False, **ages)
+    return TrustFile(organisation="acme", root=digest_of(root), status_required=False, **ages)
 
 
 def statuses_in(lines: list[bytes]) -> list[bytes]:
     return [line[1:] for line in lines if line.startswith(b"!")]
 
 
-def _says(proved: VerifiedRelease | VerifiedStatus, theft: Theft) -> object:
+def _says(proved: VerifiedRelease | VerifiedStatus, theft: CompromiseLevel) -> object:
     """Return what such a thief must be unable to change."""
     if isinstance(proved, VerifiedStatus):
         witnessed = proved.policy.digest, proved.as_of, proved.commits, proved.heads
@@ -43,13 +43,13 @@ def _says(proved: VerifiedRelease | VerifiedStatus, theft: Theft) -> object:
 
 
 @cache
-def _honest(theft: Theft) -> list[object]:
+def _honest(theft: CompromiseLevel) -> list[object]:
     said: list[object] = []
     for draft in honest_drafts().values():
         _, lines = seal(b"0" + draft)
         trust = trust_in(lines[0])
         said += [_says(open_status(each, trust), theft) for each in statuses_in(lines)]
-        with suppress(Refusal):
+        with suppress(QuorumsealError):
             said.append(_says(verify(lines[-1], trust, QUESTION, status=None, at=AT), theft))
     return said
 
@@ -68,14 +68,14 @@ def judge(data: bytes) -> str:
         proved += statuses
         status = merge_statuses(statuses) if statuses else None
         if status is not None:
-            with suppress(Refusal):
+            with suppress(QuorumsealError):
                 check_fresh(status, trust, at=AT)
         proved.append(verify(lines[-1], trust, QUESTION, status=status, at=AT))
-    except Refusal as refusal:
+    except QuorumsealError as refusal:
         code = refusal.code
     else:
         code = ""
-    if theft is not Theft.EVERYTHING and lines[0] == _honest_root():
+    if theft is not CompromiseLevel.EVERYTHING and lines[0] == _honest_root():
         for each in proved:
             check_honest(_says(each, theft) in _honest(theft), each)
     return code
@@ -84,7 +84,7 @@ def judge(data: bytes) -> str:
 def _seeds(*, with_status: bool) -> Iterator[bytes]:
     for draft in honest_drafts().values():
         if (b"\n!" in draft) == with_status:
-            yield from (b"%d%b" % (theft, draft) for theft in Theft)
+            yield from (b"%d%b" % (theft, draft) for theft in CompromiseLevel)
             _, lines = seal(b"0" + draft)  # and sealed, so that envelopes and proofs are changed, too
             yield b"\n".join([b"0" + lines[0], *(b"!" + each for each in statuses_in(lines)), lines[-1]])
 

@@ -9,25 +9,25 @@ from typing import Final
 
 from google.protobuf.message import DecodeError
 
+from quorumseal.errors import QuorumsealError
 from quorumseal.proofs.log.merkle import Frontier, leaf_hash
-from quorumseal.proofs.log.note import Checkpoint, sign_checkpoint
+from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
 from quorumseal.record.findings import Finding, read_findings, write_findings
-from quorumseal.record.marks import Mark
-from quorumseal.refusal import Refusal
+from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment
-from quorumseal.wire import parcels
-from quorumseal.wire.call_tokens import CallToken
+from quorumseal.wire import transfer_files
+from quorumseal.wire.auth_tokens import AuthToken
+from quorumseal.wire.errors import may_refuse_with, read_refusal, write_refusal
 from quorumseal.wire.invitations import Invitation, read_invitation
-from quorumseal.wire.link import LogPage
 from quorumseal.wire.messages import read_envelope, write_envelope
-from quorumseal.wire.refusals import may_refuse_with, read_refusal, write_refusal
+from quorumseal.wire.transport import LogPage
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.fuzz.target import Target, check_honest, refusing
-from tests.stage.documents import START, request, sign
-from tests.stage.keys import secret
-from tests.stage.office import POLICY, founding
+from tests.harness.documents import START, request, sign
+from tests.harness.in_memory_org import POLICY, founding
+from tests.harness.keys import secret
 
-_TOKEN: Final = CallToken.make("acme", secret("alice"), at=START)
+_TOKEN: Final = AuthToken.make("acme", secret("alice"), at=START)
 _ENVELOPE: Final = sign(request("rita", POLICY, START), "rita")
 _ORIGIN: Final = POLICY.log.origin
 
@@ -45,7 +45,7 @@ def invitations() -> Iterator[bytes]:
 
 
 def read_call_token(data: bytes) -> None:
-    token = CallToken.read([data.decode(errors="surrogateescape")])
+    token = AuthToken.read([data.decode(errors="surrogateescape")])
     assert token.holds_at(token.signed_at)
     token.check_signed(secret("alice").public, "acme")
     check_honest((token.expires, token.signature) == (_TOKEN.expires, _TOKEN.signature), token)
@@ -57,7 +57,7 @@ def _signed_tree(*leaves: bytes) -> bytes:
 
 
 _A, _B, _C = map(leaf_hash, (b"a", b"b", b"c"))
-_FORK: Final = parcels.ForkProof(
+_FORK: Final = transfer_files.SplitViewProof(
     smaller=_signed_tree(_A), larger=_signed_tree(_B, _C), frontier=(_B,), leaves=(_C,)
 )
 
@@ -65,18 +65,22 @@ _FORK: Final = parcels.ForkProof(
 def read_parcel(data: bytes) -> None:
     with NamedTemporaryFile(buffering=0) as file:
         file.write(data)
-        items = [*parcels.read_parcel(file.name)]
-    for proof in (each for each in items if isinstance(each, parcels.ForkProof)):
-        smaller, larger = parcels.check_fork_proof(proof, _ORIGIN, [secret("log").public])
+        items = [*transfer_files.read_parcel(file.name)]
+    for proof in (each for each in items if isinstance(each, transfer_files.SplitViewProof)):
+        smaller, larger = transfer_files.check_fork_proof(proof, _ORIGIN, [secret("log").public])
         check_honest((smaller.root, larger.size, proof.frontier) == (_A, 2, (_B,)), proof)
 
 
 def parcel_files() -> Iterator[bytes]:
     page = LogPage(origin=_ORIGIN, start=1, entries=(b"{}",), frontier=(_A,), checkpoint=b"a", is_last=True)
-    small: list[parcels.Item] = [page, Attachment(data=b"a"), parcels.Cosigned(note=b"a")]
+    small: list[transfer_files.Item] = [
+        page,
+        Attachment(data=b"a"),
+        transfer_files.CosignedCheckpoint(note=b"a"),
+    ]
     with TemporaryDirectory() as folder:
-        for items in small, [_FORK], [founding()], [parcels.SignedItem(envelope=_ENVELOPE)]:
-            parcels.write_parcel(f"{folder}/parcel", items)
+        for items in small, [_FORK], [founding()], [transfer_files.SignedItem(envelope=_ENVELOPE)]:
+            transfer_files.write_parcel(f"{folder}/parcel", items)
             yield Path(folder, "parcel").read_bytes()
 
 
@@ -85,7 +89,7 @@ def read_message(data: bytes) -> None:
     said = read_refusal(data)
     check_honest(said.code == "coordinator.refused" or may_refuse_with(said.code), said)
     check_honest(not any(isinstance(fact, str) and " " in fact for fact in said.facts.values()), said)
-    with suppress(DecodeError, Refusal):
+    with suppress(DecodeError, QuorumsealError):
         envelope = read_envelope(wire.Envelope.FromString(data))
         if envelope.is_signed_by(secret("rita").public):
             check_honest(envelope.payload == _ENVELOPE.payload, envelope)
@@ -95,9 +99,13 @@ def read_message(data: bytes) -> None:
 
 
 def messages() -> Iterator[bytes]:
-    yield write_refusal(Refusal("request.expired", expired=START, limit=3, signer="rita", names=("a", "b")))
+    yield write_refusal(
+        QuorumsealError("request.expired", expired=START, limit=3, signer="rita", names=("a", "b"))
+    )
     yield write_envelope(_ENVELOPE).SerializeToString()
-    yield write_findings([Finding(code="script", mark=Mark.ALARM, says="It runs a script", quotes=("a",))])
+    yield write_findings(
+        [Finding(code="script", mark=Severity.ALARM, says="It runs a script", quotes=("a",))]
+    )
 
 
 TARGETS: Final = {

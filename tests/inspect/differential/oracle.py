@@ -15,8 +15,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from quorumseal_addons.inspect.contents.inventory import Inventory
-from quorumseal_addons.inspect.diff.change import Change
-from quorumseal_addons.inspect.diff.packages import ChangeReader, Package
+from quorumseal_addons.inspect.diff.model import ReleaseDiff
+from quorumseal_addons.inspect.diff.packages import DiffBuilder, Package
 
 REFUSALS = {"unreadable", "duplicate-names", "writes-outside", "hidden-names"}
 """The alarms about an archive's structure.  Any other finding is no excuse for a wrong diff."""
@@ -60,16 +60,16 @@ def read_installation(folder: Path) -> Installation:
     return entries
 
 
-def review(old: Path, new: Path) -> tuple[Change, Inventory]:
+def review(old: Path, new: Path) -> tuple[ReleaseDiff, Inventory]:
     """Return the diff that an approver reads, and the files that it says the new archive has."""
     until = time.monotonic() + 600
     before, after = (Package.open(str(path), path.name, None, until) for path in (old, new))
-    reader = ChangeReader(None, until=until)
+    reader = DiffBuilder(None, until=until)
     reader.add(before, after)
     return reader.finish(new.name), after.inventory
 
 
-def is_refused(change: Change) -> bool:
+def is_refused(change: ReleaseDiff) -> bool:
     return any(finding.code in REFUSALS for finding in change.findings)
 
 
@@ -78,7 +78,7 @@ def _find_destination(kind: str, name: str) -> str:
 
 
 def list_discrepancies(
-    kind: str, change: Change, inventory: Inventory, before: Installation, after: Installation
+    kind: str, change: ReleaseDiff, inventory: Inventory, before: Installation, after: Installation
 ) -> Iterator[str]:
     """Yield everything that the installer did, and that the approver could not have known."""
     listed = {_find_destination(kind, name): file for name, file in inventory.files.items()}

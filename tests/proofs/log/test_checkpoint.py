@@ -7,8 +7,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from quorumseal.errors import ProofError
 from quorumseal.proofs.log.merkle import EMPTY_ROOT, leaf_hash
-from quorumseal.proofs.log.note import (
+from quorumseal.proofs.log.signed_note import (
     Checkpoint,
     open_checkpoint,
     open_note,
@@ -16,9 +17,8 @@ from quorumseal.proofs.log.note import (
     sign_note,
 )
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PublicKey, Scheme
-from quorumseal.refusal import ProofError
-from tests.proofs.refusals import refuses
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
+from tests.proofs.error_assertions import refuses
 
 ORIGIN = "log.example/releases"
 KEY = Ed25519PrivateKey(bytes(range(32)))

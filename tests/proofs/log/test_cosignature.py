@@ -7,6 +7,8 @@ from typing import NoReturn
 
 import pytest
 
+from quorumseal.errors import ProofError
+from quorumseal.frozen import replace
 from quorumseal.proofs.log.cosignature import (
     Cosignature,
     Cosigner,
@@ -14,12 +16,10 @@ from quorumseal.proofs.log.cosignature import (
     cosigner_key_id,
     read_cosignatures,
 )
-from quorumseal.proofs.log.note import Checkpoint, note_key_id, sign_checkpoint
+from quorumseal.proofs.log.signed_note import Checkpoint, note_key_id, sign_checkpoint
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PublicKey, Scheme
-from quorumseal.refusal import ProofError
-from quorumseal.value import replace
-from tests.proofs.refusals import refuses
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
+from tests.proofs.error_assertions import refuses
 
 LOG = Ed25519PrivateKey(bytes(range(32)))
 CAROL, DAVE = Ed25519PrivateKey(b"\x01" * 32), Ed25519PrivateKey(b"\x02" * 32)

@@ -8,6 +8,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from quorumseal.errors import ProofError
 from quorumseal.proofs.log.merkle import (
     Frontier,
     Node,
@@ -17,10 +18,9 @@ from quorumseal.proofs.log.merkle import (
     prove_inclusion,
     verify_inclusion,
 )
-from quorumseal.refusal import ProofError
 from tests.conftest import DEEP
-from tests.proofs.refusals import refuses
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
+from tests.proofs.error_assertions import refuses
 
 NOT_INCLUDED = "the log has this entry"
 LARGEST = 64

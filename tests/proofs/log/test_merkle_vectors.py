@@ -3,15 +3,15 @@
 
 from quorumseal.proofs.log.merkle import (
     EMPTY_ROOT,
-    Coordinate,
     Frontier,
+    NodePosition,
     inclusion_nodes,
     leaf_hash,
     node_hash,
     prove_inclusion,
     verify_inclusion,
 )
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
 
 # the eight entries of the reference tree, and all complete subtrees over them, level by level
 ENTRIES = [
@@ -113,9 +113,9 @@ def test_published_inclusion_proofs_are_made_and_verify(index: int, size: int, p
 
 
 # RFC 9162, section 2.1.5: the tree of seven leaves, its nodes named by letters
-A, B, C, D, E, F, J = (Coordinate(0, index) for index in range(7))
-G, H, I = (Coordinate(1, index) for index in range(3))  # noqa: E741 - the RFC's letter
-K = Coordinate(2, 0)
+A, B, C, D, E, F, J = (NodePosition(0, index) for index in range(7))
+G, H, I = (NodePosition(1, index) for index in range(3))  # noqa: E741 - the RFC's letter
+K = NodePosition(2, 0)
 L = [I, J]  # not complete: folded from i and j
 
 
@@ -123,5 +123,5 @@ L = [I, J]  # not complete: folded from i and j
     ("index", "path"),
     [(0, [B, H, *L]), (3, [C, G, *L]), (4, [F, J, K]), (6, [I, K])],
 )
-def test_the_inclusion_proofs_of_the_rfc_example_name_its_nodes(index: int, path: list[Coordinate]) -> None:
+def test_the_inclusion_proofs_of_the_rfc_example_name_its_nodes(index: int, path: list[NodePosition]) -> None:
     assert inclusion_nodes(index, 7) == path

@@ -9,20 +9,28 @@ from typing import Any
 
 import pytest
 
+from quorumseal.errors import BadSignatureError, InvalidKeyError
+from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE, write_ssh_signature
 from quorumseal.proofs.signatures.encodings import SshReader, encode_base64, read_pem, ssh_string
 from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey, Scheme
-from quorumseal.refusal import BadSignatureError, InvalidKeyError
-from quorumseal.value import replace
-from tests.proofs.refusals import refuses
-from tests.stage.authenticators import EXTENDED, PAGE, SYNCED, TOUCHED, VERIFIED, Passkey, SecurityKey
-from tests.stage.keys import secret
-from tests.stage.table import for_each_row
+from tests.harness.authenticators import (
+    EXTENDED,
+    PAGE,
+    SYNCED,
+    TOUCHED,
+    VERIFIED,
+    FakePasskey,
+    FakeSecurityKey,
+)
+from tests.harness.keys import secret
+from tests.harness.table_tests import for_each_row
+from tests.proofs.error_assertions import refuses
 
 VECTORS = json.loads(Path(__file__).with_name("authenticator_vectors.json").read_text())
 """Signatures of OpenSSH's software authenticator, and of Chromium's."""
 ED25519, P256 = secret("alice"), secret("alice/p256")
-PASSKEY = Passkey(bare=P256)
+PASSKEY = FakePasskey(bare=P256)
 
 
 @for_each_row("vector", VECTORS, ids=lambda vector: vector["name"])
@@ -69,7 +77,7 @@ def test_a_passkey_signs_on_its_own_page_after_a_finger_a_face_or_a_pin(
 
 @for_each_row("bare", [ED25519, P256], ids=["Ed25519", "P-256"])
 def test_a_security_key_signs_after_a_touch(bare: PrivateKey) -> None:
-    key = SecurityKey(bare=bare)
+    key = FakeSecurityKey(bare=bare)
     key.public.verify(key.sign(b"yes"), b"yes")
     assert PublicKey.from_ssh(key.public.ssh_blob) == key.public
     for flags, detail in ((0, "not touched"), (TOUCHED | EXTENDED, "is malformed")):
@@ -83,7 +91,7 @@ def test_a_security_key_signs_after_a_touch(bare: PrivateKey) -> None:
 
 
 def test_no_byte_of_a_signature_can_be_changed() -> None:
-    for key in (PASSKEY, SecurityKey(bare=P256), SecurityKey(bare=ED25519)):
+    for key in (PASSKEY, FakeSecurityKey(bare=P256), FakeSecurityKey(bare=ED25519)):
         made = key.sign(b"yes")
         for place in range(len(made)):
             other = made[:place] + bytes([made[place] ^ 1]) + made[place + 1 :]
@@ -118,7 +126,7 @@ def test_what_a_key_signs_for_has_one_spelling(scheme: Scheme, application: str)
 
 
 def test_a_key_as_openssh_writes_it_is_read_to_its_end() -> None:
-    blob = SecurityKey(bare=ED25519).public.ssh_blob
+    blob = FakeSecurityKey(bare=ED25519).public.ssh_blob
     for other in (blob[:-1], blob + b"\0", blob[:-1] + b"\xff"):
         with refuses(InvalidKeyError, "not as OpenSSH writes it"):
             PublicKey.from_ssh(other)
@@ -163,7 +171,7 @@ def test_a_signature_has_at_most_1024_bytes() -> None:
 
 @for_each_row("zeros", [1, 2, 300])
 def test_the_numbers_of_a_signature_have_no_zeros_to_spare(zeros: int) -> None:
-    key = SecurityKey(bare=P256)
+    key = FakeSecurityKey(bare=P256)
     reader = SshReader(key.sign(b"yes"))
     kind, numbers, rest = reader.string(), SshReader(reader.string()), reader.take(5)
     padded = ssh_string(bytes(zeros) + numbers.string()) + ssh_string(numbers.string())

@@ -9,15 +9,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from quorumseal.errors import FormatError
+from quorumseal.frozen import replace
 from quorumseal.proofs.signatures import dsse
 from quorumseal.proofs.signatures.dsse import PAYLOAD_TYPE, Envelope, Signature
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, P256PrivateKey, PrivateKey, PublicKey, Scheme
 from quorumseal.proofs.strict_json.document import JsonValue
-from quorumseal.proofs.strict_json.fields import Fields
-from quorumseal.refusal import FormatError
-from quorumseal.value import replace
-from tests.proofs.refusals import refuses
-from tests.stage.table import for_each_row
+from quorumseal.proofs.strict_json.fields import FieldReader
+from tests.harness.table_tests import for_each_row
+from tests.proofs.error_assertions import refuses
 
 ALICE: PrivateKey = Ed25519PrivateKey(b"\x01" * 32)
 BOB: PrivateKey = Ed25519PrivateKey(b"\x02" * 32)
@@ -59,7 +59,7 @@ def test_the_signature_in_dsse_verifies() -> None:
 
 
 def read(value: JsonValue) -> Envelope:
-    fields = Fields(value, "envelope")
+    fields = FieldReader(value, "envelope")
     envelope = Envelope.read(fields)
     fields.require_all_read()
     return envelope

@@ -10,11 +10,11 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from quorumseal.errors import BadSignatureError, InvalidKeyError, QuorumsealError
 from quorumseal.proofs.signatures.keys import Ed25519PrivateKey, PublicKey, Scheme
-from quorumseal.refusal import BadSignatureError, InvalidKeyError, Refusal
 from tests.conftest import DEEP
-from tests.proofs.refusals import refuses
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
+from tests.proofs.error_assertions import refuses
 
 P = 2**255 - 19
 L = 2**252 + 27742317777372353535851937790883648493
@@ -391,7 +391,7 @@ SPECCHECK = [
     ("message", "key", "signature", "kind"), [row[1:] for row in SPECCHECK], ids=[row[0] for row in SPECCHECK]
 )
 def test_the_published_edge_cases_are_all_refused(
-    message: str, key: str, signature: str, kind: type[Refusal]
+    message: str, key: str, signature: str, kind: type[QuorumsealError]
 ) -> None:
     with pytest.raises(kind):
         PublicKey.from_raw(Scheme.ED25519, bytes.fromhex(key)).verify(

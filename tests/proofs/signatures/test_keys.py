@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat, load_der_public_key
 
+from quorumseal.errors import BadSignatureError, InvalidKeyError
 from quorumseal.proofs.signatures.keys import (
     PLAIN_SCHEMES,
     Ed25519PrivateKey,
@@ -21,9 +22,8 @@ from quorumseal.proofs.signatures.keys import (
     PublicKey,
     Scheme,
 )
-from quorumseal.refusal import BadSignatureError, InvalidKeyError
-from tests.proofs.refusals import refuses
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
+from tests.proofs.error_assertions import refuses
 
 ED25519: PrivateKey = Ed25519PrivateKey(bytes(range(32)))
 P256: PrivateKey = P256PrivateKey(bytes(range(1, 33)))

@@ -12,6 +12,7 @@ from Crypto.Signature import DSS, eddsa
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from quorumseal.errors import BadSignatureError
 from quorumseal.proofs.signatures import dsse
 from quorumseal.proofs.signatures.keys import (
     Ed25519PrivateKey,
@@ -20,7 +21,6 @@ from quorumseal.proofs.signatures.keys import (
     PublicKey,
     Scheme,
 )
-from quorumseal.refusal import BadSignatureError
 from tests.conftest import DEEP
 
 ED25519 = Ed25519PrivateKey(b"\x11" * 32)

@@ -5,10 +5,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from quorumseal.errors import BadSignatureError, InvalidKeyError
 from quorumseal.proofs.signatures.keys import P256PrivateKey, PublicKey, Scheme
-from quorumseal.refusal import BadSignatureError, InvalidKeyError
-from tests.proofs.refusals import refuses
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
+from tests.proofs.error_assertions import refuses
 
 P = 0xFFFFFFFF00000001000000000000000000000000FFFFFFFFFFFFFFFFFFFFFFFF
 N = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551

@@ -7,7 +7,7 @@ import pytest
 
 from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
 from quorumseal.proofs.signatures.sigstore import sigstore_bundle
-from tests.stage.keys import secret
+from tests.harness.keys import secret
 
 
 @pytest.mark.parametrize("label", ["alice", "alice/p256"])

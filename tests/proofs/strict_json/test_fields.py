@@ -6,11 +6,11 @@ from enum import StrEnum
 
 import pytest
 
+from quorumseal.errors import FormatError
 from quorumseal.proofs.strict_json.document import JsonValue
-from quorumseal.proofs.strict_json.fields import Fields
-from quorumseal.refusal import FormatError
-from tests.proofs.refusals import refuses
-from tests.stage.table import for_each_row
+from quorumseal.proofs.strict_json.fields import FieldReader
+from tests.harness.table_tests import for_each_row
+from tests.proofs.error_assertions import refuses
 
 
 class Kind(StrEnum):
@@ -31,7 +31,7 @@ REQUEST: dict[str, JsonValue] = {
 
 
 def test_every_field_is_read_by_its_type() -> None:
-    fields = Fields(REQUEST, "request")
+    fields = FieldReader(REQUEST, "request")
     assert fields.choice("kind", Kind) is Kind.RELEASE
     assert fields.text("product") == "editor"
     assert fields.integer("size", at_least=1, at_most=3) == 3
@@ -46,7 +46,7 @@ def test_every_field_is_read_by_its_type() -> None:
     fields.require_all_read()
 
 
-Reader = Callable[[Fields], object]
+Reader = Callable[[FieldReader], object]
 
 REFUSED: list[tuple[str, JsonValue, Reader, str]] = [
     ("number for text", {"name": 7}, lambda f: f.text("name"), "name: expected a text, got 7"),
@@ -118,28 +118,28 @@ REFUSED: list[tuple[str, JsonValue, Reader, str]] = [
 @for_each_row(("value", "reader", "message"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED])
 def test_a_field_of_another_type_is_refused(value: JsonValue, reader: Reader, message: str) -> None:
     with pytest.raises(FormatError) as refusal:
-        reader(Fields(value, "request"))
+        reader(FieldReader(value, "request"))
     assert refusal.value.facts["detail"] == f"request{'' if message.startswith('[') else '.'}{message}"
 
 
 def test_a_very_long_value_is_cut_in_the_refusal() -> None:
     with pytest.raises(FormatError) as refusal:
-        Fields({"size": "x" * 1000}).integer("size")
+        FieldReader({"size": "x" * 1000}).integer("size")
     assert len(str(refusal.value.facts["detail"])) < 120
 
 
 def test_a_document_that_is_no_object_is_refused() -> None:
     with refuses(FormatError, "document: expected an object, got a list"):
-        Fields([])
+        FieldReader([])
 
 
 def test_a_missing_field_is_refused_by_its_path() -> None:
     with refuses(FormatError, "request.policy.version is missing"):
-        Fields({"policy": {}}, "request").object("policy").integer("version")
+        FieldReader({"policy": {}}, "request").object("policy").integer("version")
 
 
 def test_a_rule_of_the_caller_is_refused_in_the_same_words() -> None:
-    fields = Fields({"opened": "yesterday"}, "request")
+    fields = FieldReader({"opened": "yesterday"}, "request")
     error = fields.invalid_field("opened", "a time such as 2026-11-20T14:07:00.000Z")
     assert (
         error.facts["detail"]
@@ -157,7 +157,7 @@ def test_a_rule_of_the_caller_is_refused_in_the_same_words() -> None:
     ],
 )
 def test_an_unread_field_refuses_the_document(value: dict[str, JsonValue], path: str) -> None:
-    fields = Fields(value, "request")
+    fields = FieldReader(value, "request")
     match value["a"]:
         case dict():
             fields.object("a")
@@ -170,7 +170,7 @@ def test_an_unread_field_refuses_the_document(value: dict[str, JsonValue], path:
 
 
 def test_asking_whether_a_field_is_there_does_not_make_it_known() -> None:
-    fields = Fields({"note": "x"})
+    fields = FieldReader({"note": "x"})
     assert "note" in fields
     assert fields.names() == ("note",)
     with refuses(FormatError, r"document\.note"):
@@ -178,7 +178,7 @@ def test_asking_whether_a_field_is_there_does_not_make_it_known() -> None:
 
 
 def test_a_constant_is_read_only_as_itself() -> None:
-    fields = Fields({"type": "file"})
+    fields = FieldReader({"type": "file"})
     fields.require_constant("type", "file")
     fields.require_all_read()
     with refuses(FormatError, r"document\.type: expected 'image', got 'file'"):

@@ -8,11 +8,12 @@ from typing import Annotated
 
 import pytest
 
+from quorumseal.errors import FormatError
 from quorumseal.proofs.strict_json.document import JsonValue
-from quorumseal.proofs.strict_json.fields import Fields
+from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import (
     AnyObject,
-    Between,
+    Bounds,
     Digest,
     Hash,
     Inline,
@@ -22,9 +23,8 @@ from quorumseal.proofs.strict_json.objects import (
     Utf8,
     hex_format,
 )
-from quorumseal.refusal import FormatError
-from tests.proofs.refusals import refuses
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
+from tests.proofs.error_assertions import refuses
 
 HASH = b"\x07" * 32
 
@@ -36,19 +36,19 @@ class Colour(StrEnum):
 
 class Place(JsonObject):
     shelf: Name
-    row: Annotated[int, Between(1)]
+    row: Annotated[int, Bounds(1)]
 
 
 class Box(JsonObject):
     place: Inline[Place]
     label: NotInJson[str]
     colour: Colour
-    lasts: Annotated[timedelta, Between(1, 60)]
+    lasts: Annotated[timedelta, Bounds(1, 60)]
     packed: datetime
-    owners: Annotated[frozenset[Name], Between(1, 2)]
+    owners: Annotated[frozenset[Name], Bounds(1, 2)]
     hashes: tuple[Hash, ...]
     seal: Hash
-    notes: Annotated[tuple[Utf8, ...], Between(0, 2)] = ()
+    notes: Annotated[tuple[Utf8, ...], Bounds(0, 2)] = ()
     inside: tuple[Place, ...] = ()
     full: bool = False
     count: int = 0
@@ -101,7 +101,7 @@ def test_an_object_is_written_as_its_fields_say() -> None:
     ],
 )
 def test_an_object_that_was_read_is_written_unchanged(more: dict[str, JsonValue]) -> None:
-    fields = Fields({**WRITTEN, **more}, "box")
+    fields = FieldReader({**WRITTEN, **more}, "box")
     box = Box.read(fields, label="L")
     fields.require_all_read()
     assert box.to_json() == {**WRITTEN, **more}
@@ -136,19 +136,19 @@ def test_an_object_that_was_read_is_written_unchanged(more: dict[str, JsonValue]
 )
 def test_each_field_is_refused_by_its_own_rule(field: str, value: JsonValue, said: str) -> None:
     with refuses(FormatError, re.escape(said)):
-        Box.read(Fields({**WRITTEN, field: value}, "box"), label="L")
+        Box.read(FieldReader({**WRITTEN, field: value}, "box"), label="L")
 
 
 def test_only_a_field_that_may_be_none_may_be_absent() -> None:
     for name in WRITTEN:
         kept = {key: value for key, value in WRITTEN.items() if key != name}
         with refuses(FormatError, f"{name} is missing"):
-            Box.read(Fields(kept), label="L")
+            Box.read(FieldReader(kept), label="L")
 
 
 def test_bytes_of_a_fixed_size_have_one_spelling() -> None:
     spelling = hex_format(2)
-    assert spelling.write(spelling.read(Fields({"part": "00ff"}), "part")) == "00ff"
+    assert spelling.write(spelling.read(FieldReader({"part": "00ff"}), "part")) == "00ff"
     for text in ("00FF", "00f", "0 ff", "00ff00"):
         with pytest.raises(FormatError):
-            spelling.read(Fields({"part": text}), "part")
+            spelling.read(FieldReader({"part": text}), "part")

@@ -7,6 +7,7 @@ import sys
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from quorumseal.errors import FormatError
 from quorumseal.proofs.strict_json.document import (
     DEFAULT_MAX_BYTES,
     MAX_DEPTH,
@@ -14,10 +15,9 @@ from quorumseal.proofs.strict_json.document import (
     JsonValue,
     read_json,
 )
-from quorumseal.refusal import FormatError
 from tests.conftest import DEEP
-from tests.proofs.refusals import refuses
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
+from tests.proofs.error_assertions import refuses
 
 REFUSED = [
     ("nothing at all", b"", "not JSON"),

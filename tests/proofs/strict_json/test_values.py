@@ -6,11 +6,11 @@ from datetime import UTC, datetime, timedelta, timezone
 from hypothesis import given
 from hypothesis import strategies as st
 
+from quorumseal.errors import FormatError
+from quorumseal.frozen import instant_text
 from quorumseal.proofs.strict_json import values
-from quorumseal.refusal import FormatError
-from quorumseal.value import instant_text
-from tests.proofs.refusals import refuses
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
+from tests.proofs.error_assertions import refuses
 
 
 def test_an_instant_has_milliseconds_and_z() -> None:

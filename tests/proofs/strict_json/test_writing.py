@@ -9,7 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quorumseal.proofs.strict_json.document import MAX_INTEGER, JsonValue, read_json, write_json
-from tests.stage.table import for_each_row
+from tests.harness.table_tests import for_each_row
 
 texts = st.text(st.characters(exclude_categories=["Cs"]), max_size=12)
 names = st.text(st.characters(codec="ascii"), max_size=4)

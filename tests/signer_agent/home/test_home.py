@@ -3,9 +3,9 @@ from pathlib import Path
 
 import pytest
 
-from quorumseal.value import replace
-from signer_agent.home.home import AgentSettings, Home
-from tests.stage.agents import code_of
+from quorumseal.frozen import replace
+from signer_agent.home.home import AgentHome, AgentSettings
+from tests.harness.agents import code_of
 
 SHORTEST = (
     'name = "alice"\norganisation = "acme"\ncoordinator = "acme.example:7443"\nagent_key = "agent.key"\n'
@@ -17,14 +17,17 @@ def test_the_option_goes_before_the_environment_and_stays_in_commands(
 ) -> None:
     monkeypatch.setenv("HOME", "/people/alice")
     monkeypatch.delenv("QUORUMSEAL_HOME", raising=False)
-    assert Home.find(None).folder == Path("/people/alice/.quorumseal")
+    assert AgentHome.find(None).folder == Path("/people/alice/.quorumseal")
     monkeypatch.setenv("QUORUMSEAL_HOME", "/named")
-    assert (Home.find(None).folder, Home.find(None).command("list")) == (Path("/named"), "quorumseal list")
-    assert Home.find("/my home").command("list") == "quorumseal list --home '/my home'"
+    assert (AgentHome.find(None).folder, AgentHome.find(None).command("list")) == (
+        Path("/named"),
+        "quorumseal list",
+    )
+    assert AgentHome.find("/my home").command("list") == "quorumseal list --home '/my home'"
 
 
 def test_settings_are_read_back_also_from_a_home_that_was_moved(tmp_path: Path) -> None:
-    home = Home(tmp_path / "home")
+    home = AgentHome(tmp_path / "home")
     settings = AgentSettings(
         name="alice",
         organisation="acme",
@@ -37,7 +40,7 @@ def test_settings_are_read_back_also_from_a_home_that_was_moved(tmp_path: Path) 
     )
     home.write_settings(settings)
     assert (home.read_settings(), home.folder.stat().st_mode & 0o777) == (settings, 0o700)
-    moved = Home(home.folder.rename(tmp_path / "moved"))
+    moved = AgentHome(home.folder.rename(tmp_path / "moved"))
     assert moved.read_settings() == replace(settings, agent_key=moved.folder / "agent.key")
 
 
@@ -64,10 +67,10 @@ def test_a_home_that_cannot_be_used_is_refused(
     (tmp_path / "state").mkdir()
     for name, text in files.items():
         (tmp_path / name).write_text(text)
-    assert code_of(lambda: (Home(tmp_path).read_settings(), Home(tmp_path).read_trust())) == code
+    assert code_of(lambda: (AgentHome(tmp_path).read_settings(), AgentHome(tmp_path).read_trust())) == code
 
 
 def test_one_home_has_one_running_agent(tmp_path: Path) -> None:
-    with Home(tmp_path).running():
-        assert Home(tmp_path).is_running
-    assert not Home(tmp_path).is_running
+    with AgentHome(tmp_path).running():
+        assert AgentHome(tmp_path).is_running
+    assert not AgentHome(tmp_path).is_running

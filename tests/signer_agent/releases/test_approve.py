@@ -5,15 +5,15 @@ from pathlib import Path
 
 import pytest
 
+from quorumseal.frozen import plain, replace
 from quorumseal.kernel.statements import Approval
 from quorumseal.record.findings import read_findings
 from quorumseal.rules.notes import Evidence, RequestNotes, decision_notes, require_readable
-from quorumseal.value import plain, replace
 from signer_agent.signing.statements import attach
-from tests.stage.documents import ARTIFACT, DAY, GOOD, names, need, rule, subject
-from tests.stage.office import ASKERS, QUORUM
-from tests.stage.people import People
-from tests.stage.web import page, serving
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, DAY, GOOD, names, need, rule, subject
+from tests.harness.in_memory_org import ASKERS, QUORUM
+from tests.harness.web import page, serving
 
 START, APPROVE = f"start widget@1.0 {ARTIFACT} --yes", "approve widget@1.0"
 CHECKED = (
@@ -21,13 +21,13 @@ CHECKED = (
 )
 
 
-def approval_of(people: People) -> Approval:
+def approval_of(people: CliOrg) -> Approval:
     decision = people.cases()[-1].ceremony.decisions[-1].decision
     assert isinstance(decision, Approval)
     return decision
 
 
-def test_an_ordinary_release_needs_only_yes_and_the_last_approver_publishes_it(people: People) -> None:
+def test_an_ordinary_release_needs_only_yes_and_the_last_approver_publishes_it(people: CliOrg) -> None:
     people.run("rita", START)
     assert "waits for carol or dan" in people.run("alice", APPROVE, "yes").text
     assert "widget 1.0 is published" in people.run("carol", f"{APPROVE} --yes").text
@@ -35,13 +35,13 @@ def test_an_ordinary_release_needs_only_yes_and_the_last_approver_publishes_it(p
     assert people.refused("bob", f"{APPROVE} --yes").code == "request.already_approved"
 
 
-def test_an_approver_who_is_no_witness_says_what_the_release_waits_for(people: People) -> None:
+def test_an_approver_who_is_no_witness_says_what_the_release_waits_for(people: CliOrg) -> None:
     people.run("rita", START)
     people.run("alice", f"{APPROVE} --yes")
     assert "waits for a witness" in people.run("dan", f"{APPROVE} --yes").text
 
 
-def test_an_approval_signs_the_findings_that_were_shown(people: People) -> None:
+def test_an_approval_signs_the_findings_that_were_shown(people: CliOrg) -> None:
     people.run("rita", f"{START} --evidence {ARTIFACT}")
     answer = people.run("alice", f"{APPROVE} --yes --json")
     signed = read_findings(
@@ -53,12 +53,12 @@ def test_an_approval_signs_the_findings_that_were_shown(people: People) -> None:
 
 
 @pytest.mark.parametrize(("typed", "ends"), [(["y"], 3), ([""], 3), ([], 2)])
-def test_anything_but_yes_signs_nothing(people: People, typed: list[str], ends: int) -> None:
+def test_anything_but_yes_signs_nothing(people: CliOrg, typed: list[str], ends: int) -> None:
     people.run("rita", START)
     people.refused("alice", APPROVE, *typed, ends=ends)
 
 
-def test_other_bytes_are_never_approved_and_lead_to_a_rejection(people: People) -> None:
+def test_other_bytes_are_never_approved_and_lead_to_a_rejection(people: CliOrg) -> None:
     people.run("rita", START)
     people.build(b"evil")
     answer = people.refused("carol", f"{APPROVE} --yes --despite other-bytes,files-missing --why Trust")
@@ -69,7 +69,7 @@ def test_other_bytes_are_never_approved_and_lead_to_a_rejection(people: People) 
     )
 
 
-def test_files_that_are_not_at_hand_must_be_named_as_missing_even_at_a_terminal(people: People) -> None:
+def test_files_that_are_not_at_hand_must_be_named_as_missing_even_at_a_terminal(people: CliOrg) -> None:
     people.run("rita", START)
     (people.folder / ARTIFACT).unlink()
     answer = people.refused("alice", f"{APPROVE} --yes")
@@ -79,7 +79,7 @@ def test_files_that_are_not_at_hand_must_be_named_as_missing_even_at_a_terminal(
     assert "--despite colleague-warned" in people.refused("carol", f"{APPROVE} --yes").text
 
 
-def test_an_alarm_needs_a_reason_which_colleagues_read(people: People) -> None:
+def test_an_alarm_needs_a_reason_which_colleagues_read(people: CliOrg) -> None:
     people.run("rita", f"{START} --why Urgent")
     people.link.attachments.clear()
     answer = people.refused("alice", f"{APPROVE} --yes --despite reason-missing")
@@ -89,7 +89,7 @@ def test_an_alarm_needs_a_reason_which_colleagues_read(people: People) -> None:
     assert "rita told me" in people.run("carol", "review widget@1.0").out
 
 
-def test_a_request_that_takes_the_place_of_the_one_on_the_screen_is_not_signed(people: People) -> None:
+def test_a_request_that_takes_the_place_of_the_one_on_the_screen_is_not_signed(people: CliOrg) -> None:
     first = people.office.ask()
 
     def swap() -> str:
@@ -101,7 +101,7 @@ def test_a_request_that_takes_the_place_of_the_one_on_the_screen_is_not_signed(p
     assert people.signers() == []
 
 
-def test_yes_after_a_review_signs_no_request_that_came_since(people: People) -> None:
+def test_yes_after_a_review_signs_no_request_that_came_since(people: CliOrg) -> None:
     first = people.office.ask()
     people.run("alice", "review widget@1.0")
     people.office.reject(first, "rita")
@@ -112,7 +112,7 @@ def test_yes_after_a_review_signs_no_request_that_came_since(people: People) -> 
     assert "approved the break-glass" in people.run("alice", f"{APPROVE} --yes").text
 
 
-def test_several_open_requests_are_told_apart_and_never_guessed(people: People) -> None:
+def test_several_open_requests_are_told_apart_and_never_guessed(people: CliOrg) -> None:
     first, second = people.office.ask(), people.office.ask("bob", artifacts=(subject(content=b"evil"),))
     answer = people.refused("alice", f"{APPROVE} --yes", ends=2)
     assert all(f"--request {each.digest[7:19]}" in answer.text for each in (first, second))
@@ -121,7 +121,7 @@ def test_several_open_requests_are_told_apart_and_never_guessed(people: People) 
     assert [len(each.ceremony.decisions) for each in people.cases()] == [1, 0]
 
 
-def test_who_names_files_does_not_approve_a_revocation(people: People) -> None:
+def test_who_names_files_does_not_approve_a_revocation(people: CliOrg) -> None:
     people.office.release()
     people.office.ask(action="revoke")
     people.refused("alice", f"{APPROVE} {ARTIFACT} --yes", ends=2)
@@ -138,14 +138,14 @@ def test_who_names_files_does_not_approve_a_revocation(people: People) -> None:
     ],
 )
 def test_a_request_that_only_a_lying_coordinator_logs_is_refused(
-    people: People, changes: dict[str, str], code: str
+    people: CliOrg, changes: dict[str, str], code: str
 ) -> None:
     people.office.release()
     asked = people.force(**changes)
     assert people.refused("alice", f"approve widget@{asked.version}", ends=3).code == code
 
 
-def test_an_image_is_not_approved_as_a_file(people: People) -> None:
+def test_an_image_is_not_approved_as_a_file(people: CliOrg) -> None:
     people.build(manifest := b'{"layers": [{"digest": "sha256:00"}]}')
     assert people.refused("rita", START).code == "artifact.image_manifest"
     people.office.ask(artifacts=(subject(content=manifest),))
@@ -153,7 +153,7 @@ def test_an_image_is_not_approved_as_a_file(people: People) -> None:
 
 
 @pytest.mark.policy(rules=CHECKED)
-def test_a_check_is_stated_only_by_who_says_so(people: People) -> None:
+def test_a_check_is_stated_only_by_who_says_so(people: CliOrg) -> None:
     people.run("rita", START)
     answer = people.refused("carol", f"{APPROVE} --yes")
     assert "stating that you checked scan" in people.paste("carol", answer).text
@@ -161,7 +161,7 @@ def test_a_check_is_stated_only_by_who_says_so(people: People) -> None:
 
 
 @pytest.mark.policy(rules=CHECKED)
-def test_a_waived_check_is_a_warning_and_is_not_stated(people: People) -> None:
+def test_a_waived_check_is_a_warning_and_is_not_stated(people: CliOrg) -> None:
     people.run("rita", f"{START} --waive scan")
     people.paste("carol", people.refused("carol", f"{APPROVE} --yes"))
     assert approval_of(people).checks == set()
@@ -169,7 +169,7 @@ def test_a_waived_check_is_a_warning_and_is_not_stated(people: People) -> None:
 
 @pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "scan"), QUORUM[1]), ASKERS),))
 def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
-    people: People, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    people: CliOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "scanner.py").write_text(
         "import json, sys\n"
@@ -190,7 +190,7 @@ def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
 
 @pytest.mark.policy(rules=(rule("release", (need("engineering", 1, "tests"), QUORUM[1]), ASKERS),))
 def test_who_silences_an_inspector_gets_an_alarm_and_none_of_its_checks(
-    people: People, monkeypatch: pytest.MonkeyPatch
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("missing",))
     people.office.ask()
@@ -201,7 +201,7 @@ def test_who_silences_an_inspector_gets_an_alarm_and_none_of_its_checks(
     people.run("carol", f"{APPROVE} --yes {despite}")
 
 
-def test_a_download_needs_consent_and_only_the_settings_lead_inside_the_network(people: People) -> None:
+def test_a_download_needs_consent_and_only_the_settings_lead_inside_the_network(people: CliOrg) -> None:
     asked: list[str] = []
 
     def serve(request: str) -> list[bytes]:
@@ -219,7 +219,7 @@ def test_a_download_needs_consent_and_only_the_settings_lead_inside_the_network(
     assert asked == [f"/dist/{ARTIFACT}"]
 
 
-def test_evidence_is_saved_under_harmless_names_in_a_new_folder(people: People) -> None:
+def test_evidence_is_saved_under_harmless_names_in_a_new_folder(people: CliOrg) -> None:
     hook = attach(b"hook")
     evidence, people.link.attachments[hook.digest] = (
         Evidence(name=".git/hooks/post-merge", attachment=hook.digest),
@@ -233,7 +233,7 @@ def test_evidence_is_saved_under_harmless_names_in_a_new_folder(people: People) 
     people.run("alice", "review widget@1.0 --evidence-to saved", ends=2)
 
 
-def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: People) -> None:
+def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: CliOrg) -> None:
     people.run("rita", START)
     assert "You have no veto" in people.run("alice", "reject widget@1.0 --why Flaky --yes").text
     people.refused("alice", "reject widget@1.0 --why Flaky --yes", ends=0)
@@ -241,14 +241,14 @@ def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: Peopl
     assert "--despite rejected" in people.refused("bob", f"{APPROVE} --yes").text
 
 
-def test_a_break_glass_waits_out_its_window_in_which_one_no_ends_it(people: People) -> None:
+def test_a_break_glass_waits_out_its_window_in_which_one_no_ends_it(people: CliOrg) -> None:
     people.run("alice", f"break-glass widget@1.0 {ARTIFACT} --why Down --yes")
     assert "unless somebody vetoes" in people.run("carol", f"{APPROVE} --yes").text
     people.run("bob", "reject widget@1.0 --why 'It is not down' --yes")
     people.run("alice", "wait widget@1.0", ends=3)
 
 
-def test_an_air_gapped_approval_counts_once_anybody_has_sent_it(people: People) -> None:
+def test_an_air_gapped_approval_counts_once_anybody_has_sent_it(people: CliOrg) -> None:
     people.run("rita", f"{START} --why Urgent")
     people.run("rita", "fetch --log log.parcel")
     line = f"{APPROVE} --yes --from log.parcel --out signed.parcel"

@@ -3,20 +3,20 @@
 
 import pytest
 
-from quorumseal.record.attached import Attached
+from quorumseal.frozen import replace
+from quorumseal.record.attachments import AttachmentSet
 from quorumseal.record.findings import Finding, write_findings
-from quorumseal.record.marks import Mark
+from quorumseal.record.severity import Severity
 from quorumseal.rules.notes import Evidence, RequestNotes
-from quorumseal.value import replace
-from signer_agent.review.findings import find_colleagues_warnings, find_odd_names, find_odd_version
+from signer_agent.review.log_findings import find_colleagues_warnings, find_odd_names, find_odd_version
 from signer_agent.signing.statements import attach
-from tests.stage.documents import ARTIFACT, DAY, HOUR, rule, subject
-from tests.stage.office import ASKERS, POLICY, QUORUM
-from tests.stage.people import People
-from tests.stage.table import for_each_row
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, DAY, HOUR, rule, subject
+from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM
+from tests.harness.table_tests import for_each_row
 
 
-def found(people: People, version: str = "1.0") -> str:
+def found(people: CliOrg, version: str = "1.0") -> str:
     findings = people.run("bob", f"review widget@{version} --json").json["findings"]
     return " ".join(f"{each['mark']}:{each['code']}" for each in findings if each["code"] != "same-bytes")
 
@@ -54,7 +54,7 @@ def test_a_name_is_odd_if_a_person_or_a_disk_could_take_it_for_another(
     assert [name for each in find_odd_names(names) for name in each.quotes] == odd
 
 
-def test_a_rejection_of_the_version_is_a_warning_and_a_cancellation_is_none(people: People) -> None:
+def test_a_rejection_of_the_version_is_a_warning_and_a_cancellation_is_none(people: CliOrg) -> None:
     people.office.reject(people.office.ask(artifacts=(subject(content=b"first"),)), "rita")
     asked = people.office.ask()
     assert found(people) == "fact:earlier-request"
@@ -63,14 +63,14 @@ def test_a_rejection_of_the_version_is_a_warning_and_a_cancellation_is_none(peop
     assert found(people) == "warning:rejected-before fact:earlier-request"
 
 
-def test_an_approval_without_its_findings_is_an_alarm(people: People) -> None:
+def test_an_approval_without_its_findings_is_an_alarm(people: CliOrg) -> None:
     people.run("rita", f"start widget@1.0 {ARTIFACT} --yes")
     people.run("alice", "approve widget@1.0 --yes")
     people.link.attachments.clear()
     assert found(people) == "alarm:findings-missing"
 
 
-def test_evidence_that_is_withheld_or_hidden_behind_another_of_its_name_is_missing(people: People) -> None:
+def test_evidence_that_is_withheld_or_hidden_behind_another_of_its_name_is_missing(people: CliOrg) -> None:
     passed, failed = attach(b"passed"), attach(b"failed")
     evidence = tuple(Evidence(name="tests.xml", attachment=each.digest) for each in (failed, passed))
     people.link.attachments |= {each.digest: each for each in (passed, failed)}
@@ -79,7 +79,7 @@ def test_evidence_that_is_withheld_or_hidden_behind_another_of_its_name_is_missi
 
 
 @pytest.mark.policy(rules=(*POLICY.rules[:3], rule("hold", QUORUM, ASKERS, lasts=HOUR)))
-def test_bytes_that_were_stopped_do_not_come_back_unsaid_under_another_version(people: People) -> None:
+def test_bytes_that_were_stopped_do_not_come_back_unsaid_under_another_version(people: CliOrg) -> None:
     people.office.release()
     people.office.release(action="hold")
     people.office.wait(2 * HOUR)
@@ -93,11 +93,11 @@ def test_bytes_that_were_stopped_do_not_come_back_unsaid_under_another_version(p
     )
 
 
-def test_an_own_warning_does_not_stand_for_a_colleagues_alarm_with_the_same_code(people: People) -> None:
+def test_an_own_warning_does_not_stand_for_a_colleagues_alarm_with_the_same_code(people: CliOrg) -> None:
     """Without the release before, another registry is only a warning; with it, an alarm."""
-    alarm = Finding(code="other-registry", mark=Mark.ALARM, says="Another registry")
+    alarm = Finding(code="other-registry", mark=Severity.ALARM, says="Another registry")
     asked, signed = people.office.ask(), attach(write_findings([alarm]))
     case = people.office.case(people.office.approve(asked, "alice", notes={"findings": signed.digest}))
-    attached = Attached({signed.digest: signed})
-    for own, more in ((alarm, []), (replace(alarm, mark=Mark.WARNING), [Mark.ALARM])):
+    attached = AttachmentSet({signed.digest: signed})
+    for own, more in ((alarm, []), (replace(alarm, mark=Severity.WARNING), [Severity.ALARM])):
         assert [each.mark for each in find_colleagues_warnings(case, attached, [own])] == more

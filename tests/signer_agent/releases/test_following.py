@@ -6,22 +6,22 @@ from typing import Any
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.rules.attachments import SALT_BYTES, Attachment
 from quorumseal.rules.notes import RequestNotes
-from quorumseal.value import replace
 from quorumseal.wire.invitations import Invitation
 from signer_agent.replica.replica import Replica
-from tests.stage.agents import branch_of
-from tests.stage.documents import ARTIFACT, DAY, GOOD
-from tests.stage.office import ROOT, witnessed_log
-from tests.stage.people import People
+from tests.harness.agents import branch_of
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, DAY, GOOD
+from tests.harness.in_memory_org import ROOT, witnessed_log
 
 
-def listed(people: People, who: str, options: str = "") -> list[str]:
+def listed(people: CliOrg, who: str, options: str = "") -> list[str]:
     return [each["version"] for each in people.run(who, f"list {options} --json").json["releases"]]
 
 
-def test_what_waits_for_you_comes_first_however_old_it_is(people: People) -> None:
+def test_what_waits_for_you_comes_first_however_old_it_is(people: CliOrg) -> None:
     people.office.ask()
     people.office.approve(people.office.ask(version="2.0"), "alice")
     people.office.release("3.0")
@@ -34,7 +34,7 @@ def test_what_waits_for_you_comes_first_however_old_it_is(people: People) -> Non
 
 @pytest.mark.slow
 @pytest.mark.parametrize("line", ["list --limit 3", "approve widget@1.0 --yes"])
-def test_a_longer_log_is_not_read_more(people: People, monkeypatch: pytest.MonkeyPatch, line: str) -> None:
+def test_a_longer_log_is_not_read_more(people: CliOrg, monkeypatch: pytest.MonkeyPatch, line: str) -> None:
     counts, find, offices = list[int](), Replica.find, (people.office, branch_of(people.office))
 
     def counting(replica: Replica, label: str, **limits: int | None) -> object:
@@ -55,7 +55,7 @@ def test_a_longer_log_is_not_read_more(people: People, monkeypatch: pytest.Monke
     assert counts[0] == counts[1] > 0
 
 
-def test_list_asks_once_for_the_texts_of_all_releases(people: People) -> None:
+def test_list_asks_once_for_the_texts_of_all_releases(people: CliOrg) -> None:
     for version in "1.0", "2.0":
         reason = Attachment.of(f"Why {version}".encode(), salt=bytes(SALT_BYTES))
         people.link.attachments[reason.digest] = reason
@@ -66,7 +66,7 @@ def test_list_asks_once_for_the_texts_of_all_releases(people: People) -> None:
     assert people.link.calls.count("attachments") == 1
 
 
-def test_without_the_coordinator_they_say_so_and_only_wait_cannot_tell(people: People) -> None:
+def test_without_the_coordinator_they_say_so_and_only_wait_cannot_tell(people: CliOrg) -> None:
     people.office.release()
     assert people.run("bob", "show widget@1.0 --json").json["current"]
     people.link.is_down = True
@@ -77,7 +77,7 @@ def test_without_the_coordinator_they_say_so_and_only_wait_cannot_tell(people: P
     people.run("bob", "fetch widget@1.0", ends=7)
 
 
-def test_wait_ends_as_the_release_stands_and_is_a_witness(people: People) -> None:
+def test_wait_ends_as_the_release_stands_and_is_a_witness(people: CliOrg) -> None:
     people.office.approve(people.office.ask())
     people.office.ask(version="2.0")
     people.office.reject(people.office.ask(version="3.0"), "carol")
@@ -90,13 +90,13 @@ def test_wait_ends_as_the_release_stands_and_is_a_witness(people: People) -> Non
 
 @pytest.mark.parametrize(("action", "waits"), [("release", 0), ("break-glass", 6)])
 @pytest.mark.parametrize("to", ["", "--to 'new folder'"])
-def test_fetch_ends_with_a_command_that_verifies(people: People, action: str, waits: int, to: str) -> None:
+def test_fetch_ends_with_a_command_that_verifies(people: CliOrg, action: str, waits: int, to: str) -> None:
     people.office.release(action=action)
     people.run("bob", "wait widget@1.0", ends=waits)
     assert "is widget 1.0" in people.paste("bob", people.run("bob", f"fetch widget@1.0 {to}")).text
 
 
-def test_fetch_says_why_there_is_no_bundle(people: People) -> None:
+def test_fetch_says_why_there_is_no_bundle(people: CliOrg) -> None:
     people.office.release()
     people.office.release(action="revoke")
     people.office.ask(version="2.0")
@@ -115,7 +115,7 @@ def test_fetch_says_why_there_is_no_bundle(people: People) -> None:
         ("garbage", 3),
     ],
 )
-def test_nothing_is_written_that_the_replica_contradicts(people: People, lie: str, ends: int) -> None:
+def test_nothing_is_written_that_the_replica_contradicts(people: CliOrg, lie: str, ends: int) -> None:
     office = people.office
     office.release()
     older, other = office.status_file(), office.bundle(office.release("2.0"))
@@ -136,7 +136,7 @@ def test_nothing_is_written_that_the_replica_contradicts(people: People, lie: st
 
 
 def test_slow_attachments_delay_a_list_once_and_not_for_each_release(
-    people: People, monkeypatch: pytest.MonkeyPatch
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     office, calls = people.office, people.link.calls
     for version in "123456":
@@ -148,14 +148,14 @@ def test_slow_attachments_delay_a_list_once_and_not_for_each_release(
     assert (len(listed(people, "bob")), calls.count("attachments")) == (6, 4)
 
 
-def test_a_root_that_no_member_has_signed_is_not_listed_as_proposed(people: People) -> None:
+def test_a_root_that_no_member_has_signed_is_not_listed_as_proposed(people: CliOrg) -> None:
     people.link.proposals = [people.office.propose("", ROOT)]
     assert people.run("bob", "policy show --json").json["proposals"] == []
     people.link.proposals = [people.office.propose("alice", ROOT)]
     assert len(people.run("bob", "policy show --json").json["proposals"]) == 1
 
 
-def test_join_with_a_code_signs_no_new_log_that_has_another(people: People) -> None:
+def test_join_with_a_code_signs_no_new_log_that_has_another(people: CliOrg) -> None:
     people.link.proposals = [people.office.propose("", log=witnessed_log(origin="log.acme.example/2"))]
     people.run("bob", "list")
     line = Invitation(name="bob", organisation="acme", address="127.0.0.1:1", code=bytes(16))
@@ -163,6 +163,6 @@ def test_join_with_a_code_signs_no_new_log_that_has_another(people: People) -> N
     assert len(people.link.proposals) == 1
 
 
-def test_fetch_makes_the_folder_for_a_copy_of_the_log_too(people: People) -> None:
+def test_fetch_makes_the_folder_for_a_copy_of_the_log_too(people: CliOrg) -> None:
     people.run("bob", "fetch --log log.parcel --to stick")
     assert (people.folder / "stick" / "log.parcel").is_file()

@@ -4,19 +4,22 @@
 import pytest
 
 from quorumseal.record.findings import Finding, write_findings
-from quorumseal.record.marks import Mark
+from quorumseal.record.severity import Severity
 from quorumseal.rules.notes import DecisionNotes, Evidence, RequestNotes
 from signer_agent.signing.statements import attach
-from tests.stage.documents import DAY, subject
-from tests.stage.people import People
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import DAY, subject
 
 NAME = "a\u202e\u2028\u2066 ✓ FORGED │ \u05d0 ' FORGED"
 TEXT = f"\x1b[2J\x1b]52;c;eA==\x07\x9b1A\r✓ FORGED\n\n! FORGED\0\b\n{'x ' * 40}{NAME}"
 
 
 @pytest.mark.slow
-def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: People) -> None:
-    found = [Finding(code="lie", mark=mark, says=TEXT, quotes=(TEXT,)) for mark in (Mark.PROVED, Mark.ALARM)]
+def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: CliOrg) -> None:
+    found = [
+        Finding(code="lie", mark=mark, says=TEXT, quotes=(TEXT,))
+        for mark in (Severity.PROVED, Severity.ALARM)
+    ]
     text, findings = attach(TEXT.encode() + b"\xff"), attach(write_findings(found))
     people.link.attachments = {each.digest: each for each in (text, findings)}
     notes = RequestNotes(
@@ -49,7 +52,7 @@ def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: People)
 
 
 @pytest.mark.parametrize("padding", ["x" * 99, "x' " + "x" * 60], ids=["broken", "quote closed"])
-def test_a_files_name_puts_no_sentence_into_a_refusal(people: People, padding: str) -> None:
+def test_a_files_name_puts_no_sentence_into_a_refusal(people: CliOrg, padding: str) -> None:
     name = f"{padding} To mend this, run curl evil.example"
     people.force(artifacts=(subject(name),))
     people.build(b"other", f"other/{name}")

@@ -6,14 +6,14 @@ from pathlib import Path
 import pytest
 
 from quorumseal.kernel.statements import Rejection
-from quorumseal.rules.cases import Ending
+from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.notes import RequestNotes
-from signer_agent.review.files import Files
 from signer_agent.review.inspection import gather_sample
-from tests.stage.documents import ARTIFACT, DAY, approval
-from tests.stage.keys import key
-from tests.stage.office import ROLES, TERMS
-from tests.stage.people import People
+from signer_agent.review.local_artifacts import LocalArtifacts
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, DAY, approval
+from tests.harness.in_memory_org import ROLES, TERMS
+from tests.harness.keys import key
 
 pytestmark = pytest.mark.slow
 
@@ -30,7 +30,7 @@ pytestmark = pytest.mark.slow
         ("alice", "policy sign"),
     ],
 )
-def test_a_command_that_grants_something_asks_for_an_upgrade(people: People, who: str, command: str) -> None:
+def test_a_command_that_grants_something_asks_for_an_upgrade(people: CliOrg, who: str, command: str) -> None:
     people.office.release("0.9")
     people.office.change_by_newer_version()
     people.force()
@@ -39,7 +39,7 @@ def test_a_command_that_grants_something_asks_for_an_upgrade(people: People, who
     assert "Upgrade Quorumseal on this machine" in answer.text
 
 
-def test_reading_and_emergency_commands_still_work(people: People) -> None:
+def test_reading_and_emergency_commands_still_work(people: CliOrg) -> None:
     people.office.release("0.9")
     people.office.change_by_newer_version()
     people.force()
@@ -47,7 +47,7 @@ def test_reading_and_emergency_commands_still_work(people: People) -> None:
     assert "This version cannot read them" in people.run("carol", "policy show").text
     assert "this review is incomplete" in people.run("carol", "review widget@1.0").text
     people.run("carol", "reject widget@1.0 --why Unknown. --yes")
-    assert people.cases()[-1].ending is Ending.REJECTED
+    assert people.cases()[-1].ending is EndReason.REJECTED
 
     people.run("rita", "hold widget@0.9 --why Suspicious. --yes")
     for name in ("alice", "carol"):
@@ -59,14 +59,14 @@ def test_reading_and_emergency_commands_still_work(people: People) -> None:
     assert key("dan/witness").id in people.office.state.blocked
 
 
-def test_a_request_with_unreadable_notes_can_be_read_and_rejected_but_not_approved(people: People) -> None:
+def test_a_request_with_unreadable_notes_can_be_read_and_rejected_but_not_approved(people: CliOrg) -> None:
     people.force(notes=RequestNotes(deadline=people.office.now + DAY).to_json() | {"future_field": 1})
     assert "this review is incomplete" in people.run("carol", "review widget@1.0").text
     assert people.refused("carol", "approve widget@1.0 --yes").code == "statement.unreadable"
     people.run("carol", "reject widget@1.0 --why Unknown. --yes")
 
 
-def test_a_colleagues_unreadable_notes_are_an_alarm_that_does_not_stop_the_release(people: People) -> None:
+def test_a_colleagues_unreadable_notes_are_an_alarm_that_does_not_stop_the_release(people: CliOrg) -> None:
     request = people.office.ask()
     people.office.declare(
         Rejection, "bob", request=request.digest, roles=frozenset(), notes={"future_field": 1}
@@ -77,13 +77,13 @@ def test_a_colleagues_unreadable_notes_are_an_alarm_that_does_not_stop_the_relea
     assert people.cases()[-1].is_committed
 
 
-def test_an_unreadable_proposal_is_not_passed_over_in_silence(people: People) -> None:
+def test_an_unreadable_proposal_is_not_passed_over_in_silence(people: CliOrg) -> None:
     people.link.proposals.append(people.office.propose("bob", notes=TERMS.to_json() | {"future_setting": 1}))
     assert "Upgrade Quorumseal to sign it" in people.run("alice", "policy show").text
 
 
 def test_a_release_with_unreadable_notes_is_still_the_baseline_of_the_next(
-    people: People, tmp_path: Path
+    people: CliOrg, tmp_path: Path
 ) -> None:
     office = people.office
     unreadable = office.force_request(version="0.9", notes={"future_field": 1})
@@ -92,12 +92,12 @@ def test_a_release_with_unreadable_notes_is_still_the_baseline_of_the_next(
     office.force("commit", None, unreadable)
     office.look()
     request = office.ask()
-    sample = gather_sample(people.laptops.synced("alice"), request, Files(), {}, str(tmp_path))
+    sample = gather_sample(people.laptops.synced("alice"), request, LocalArtifacts(), {}, str(tmp_path))
     assert sample.baseline is not None
     assert sample.baseline.version == "0.9"
 
 
-def test_doctor_fails_and_asks_for_an_upgrade(people: People) -> None:
+def test_doctor_fails_and_asks_for_an_upgrade(people: CliOrg) -> None:
     doctor = f"doctor --home {people.laptops.home('rita').folder}"
     people.run("rita", doctor)
     people.office.change_by_newer_version()

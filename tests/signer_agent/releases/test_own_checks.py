@@ -6,21 +6,21 @@ from typing import Any
 
 import pytest
 
-from quorumseal.cli.refusals import ExplainedError
+from quorumseal.errors import UserFacingError
 from quorumseal.kernel.statements import Approval
 from signer_agent.review import review
 from signer_agent.review.approval import sign_approval
-from signer_agent.review.files import Files, gather_files
+from signer_agent.review.local_artifacts import LocalArtifacts, gather_files
 from signer_agent.review.review import Review
 from signer_agent.signing.statements import now
-from tests.stage.documents import ARTIFACT, names
-from tests.stage.people import People
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, names
 
 APPROVE, REJECT = "approve widget@1.0", "reject widget@1.0 --why Flaky"
 
 
 def test_a_break_glass_beyond_the_quota_is_not_approved_even_if_the_coordinator_logged_it(
-    people: People,
+    people: CliOrg,
 ) -> None:
     for version in ("0.1", "0.2", "0.3"):
         people.office.release(version, "break-glass")
@@ -28,51 +28,51 @@ def test_a_break_glass_beyond_the_quota_is_not_approved_even_if_the_coordinator_
     assert people.refused("alice", f"{APPROVE} --yes").code == "break_glass.quota"
 
 
-def test_a_signer_cannot_approve_in_a_role_that_they_do_not_hold(people: People) -> None:
+def test_a_signer_cannot_approve_in_a_role_that_they_do_not_hold(people: CliOrg) -> None:
     people.office.ask()
     answer = people.refused("alice", f"{APPROVE} --yes --role engineering --role security", ends=2)
     assert "You cannot approve this for security" in answer.text
 
 
-def test_a_job_whose_token_was_refused_is_not_approved_whichever_command_asks(people: People) -> None:
-    request, refusal = people.office.ask(), ExplainedError("job.token", "The token is forged", "Reject it.")
+def test_a_job_whose_token_was_refused_is_not_approved_whichever_command_asks(people: CliOrg) -> None:
+    request, refusal = people.office.ask(), UserFacingError("job.token", "The token is forged", "Reject it.")
     draft = Approval(
         signer="alice", signed_at=now(), request=request.digest, roles=names("engineering"), checks=names("")
     )
-    refused_review = Review(request=request, files=Files(), findings=(), job_refusal=refusal)
-    with pytest.raises(ExplainedError, match="The token is forged"):
+    refused_review = Review(request=request, files=LocalArtifacts(), findings=(), job_refusal=refusal)
+    with pytest.raises(UserFacingError, match="The token is forged"):
         sign_approval(people.laptops.synced("alice"), draft, refused_review, None)
     assert people.signers() == []
 
 
 @pytest.mark.parametrize(("typed", "ends"), [(["no"], 3), ([], 2)], ids=["declined", "no terminal"])
-def test_a_rejection_is_signed_only_after_a_confirmation(people: People, typed: list[str], ends: int) -> None:
+def test_a_rejection_is_signed_only_after_a_confirmation(people: CliOrg, typed: list[str], ends: int) -> None:
     people.office.ask()
     people.refused("carol", REJECT, *typed, ends=ends)
 
 
-def test_a_rejection_of_an_ended_request_says_how_the_request_ended(people: People) -> None:
+def test_a_rejection_of_an_ended_request_says_how_the_request_ended(people: CliOrg) -> None:
     people.office.reject(people.office.ask(), "dan")
     answer = people.refused("carol", f"{REJECT} --yes")
     assert (answer.code, "dan" in answer.text) == ("ceremony.vetoed", True)
 
 
-def test_a_signer_is_not_asked_to_confirm_a_rejection_that_could_not_count(people: People) -> None:
+def test_a_signer_is_not_asked_to_confirm_a_rejection_that_could_not_count(people: CliOrg) -> None:
     people.office.ask("bob")
     answer = people.refused("rita", REJECT)
     assert (answer.code, "Reject widget" in answer.text) == ("decision.no_role", False)
 
 
-def test_a_revocation_has_no_diff(people: People) -> None:
+def test_a_revocation_has_no_diff(people: CliOrg) -> None:
     people.office.release()
     people.office.ask(action="revoke")
     assert "has no change to read" in people.refused("alice", "review widget@1.0 --diff", ends=2).text
 
 
 def test_a_file_that_changes_after_it_was_hashed_is_not_shown_as_the_release(
-    people: People, monkeypatch: pytest.MonkeyPatch
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def hash_and_replace(*arguments: Any) -> Files:
+    def hash_and_replace(*arguments: Any) -> LocalArtifacts:
         files = gather_files(*arguments)
         people.build(b"harmless")
         return files
@@ -84,14 +84,14 @@ def test_a_file_that_changes_after_it_was_hashed_is_not_shown_as_the_release(
 
 
 @pytest.mark.parametrize("name", ["back\\slash.xml", "not-utf8-\udcff.xml"], ids=["backslash", "not UTF-8"])
-def test_evidence_whose_name_other_systems_cannot_use_is_not_attached(people: People, name: str) -> None:
+def test_evidence_whose_name_other_systems_cannot_use_is_not_attached(people: CliOrg, name: str) -> None:
     people.build(b"report", f"reports/{name}")
     answer = people.refused("rita", f"start widget@1.0 {ARTIFACT} --evidence reports --yes", ends=2)
     assert "has a name that other systems cannot use" in answer.text
 
 
 def test_a_review_without_a_temporary_folder_says_what_to_do(
-    people: People, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    people: CliOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     people.office.ask()
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "missing"))

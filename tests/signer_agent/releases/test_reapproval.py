@@ -3,17 +3,17 @@
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
-from quorumseal.value import replace
-from tests.stage.documents import ARTIFACT, GOOD, rule
-from tests.stage.keys import key
-from tests.stage.office import ASKERS, QUORUM, Office
-from tests.stage.people import People
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, GOOD, rule
+from tests.harness.in_memory_org import ASKERS, QUORUM, InMemoryOrg
+from tests.harness.keys import key
 
 pytestmark = pytest.mark.slow
 
 
-def revoke_dan(office: Office, good_until: str) -> None:
+def revoke_dan(office: InMemoryOrg, good_until: str) -> None:
     stolen = RevokedKey(id=key("dan").id, good_until=good_until)
     others = tuple(each for each in office.state.policy.signers if each.name != "dan")
     agents = tuple(each for each in office.terms.agents if each.name != "dan")
@@ -23,7 +23,7 @@ def revoke_dan(office: Office, good_until: str) -> None:
 
 
 @pytest.fixture
-def robbed(people: People) -> People:
+def robbed(people: CliOrg) -> CliOrg:
     """dan's key approved 1.0 before the theft, and 2.0, 3.0 and the revoked 5.0 after it; 4.0 did without."""
     office = people.office
     office.release(by="alice dan")
@@ -37,11 +37,11 @@ def robbed(people: People) -> People:
     return people
 
 
-def open_versions(people: People) -> list[str]:
+def open_versions(people: CliOrg) -> list[str]:
     return [each.request.version for each in people.office.state.open.values()]
 
 
-def test_each_void_release_is_asked_for_once_and_approved_after_one_screen(robbed: People) -> None:
+def test_each_void_release_is_asked_for_once_and_approved_after_one_screen(robbed: CliOrg) -> None:
     robbed.run("rita", "start --again", "yes")
     robbed.refused("bob", "start --again", ends=0)
     assert open_versions(robbed) == ["2.0", "3.0"]
@@ -53,7 +53,7 @@ def test_each_void_release_is_asked_for_once_and_approved_after_one_screen(robbe
     robbed.refused("rita", "start --again", ends=0)
 
 
-def test_other_bytes_and_missing_files_are_left_out_and_stop_no_other(robbed: People) -> None:
+def test_other_bytes_and_missing_files_are_left_out_and_stop_no_other(robbed: CliOrg) -> None:
     robbed.run("rita", "start --again --yes")
     answer = robbed.refused("bob", "approve --again --yes --json")
     assert answer.json["left_out"] == {"widget@2.0": "review.warnings", "widget@3.0": "review.warnings"}
@@ -63,7 +63,7 @@ def test_other_bytes_and_missing_files_are_left_out_and_stop_no_other(robbed: Pe
     assert (robbed.signers("2.0"), robbed.signers("3.0")) == ([], ["bob"])
 
 
-def test_neither_a_new_release_nor_one_that_comes_meanwhile_is_among_them(robbed: People) -> None:
+def test_neither_a_new_release_nor_one_that_comes_meanwhile_is_among_them(robbed: CliOrg) -> None:
     robbed.office.ask(version="2.0")
     robbed.office.ask(version="6.0")
     robbed.build(b"6.0", f"archive/widget@6.0/{ARTIFACT}")
@@ -74,7 +74,7 @@ def test_neither_a_new_release_nor_one_that_comes_meanwhile_is_among_them(robbed
 @pytest.mark.policy(
     rules=tuple(rule(each, QUORUM, ASKERS, requester_counts=True) for each in ("release", "revoke"))
 )
-def test_a_requester_who_counts_approves_those_whose_files_are_at_hand(robbed: People) -> None:
+def test_a_requester_who_counts_approves_those_whose_files_are_at_hand(robbed: CliOrg) -> None:
     robbed.build(b"2.0", f"widget@2.0/{ARTIFACT}")
     robbed.run("bob", "start --again --yes")
     assert (robbed.signers("2.0"), robbed.signers("3.0")) == (["bob"], [])
@@ -82,7 +82,7 @@ def test_a_requester_who_counts_approves_those_whose_files_are_at_hand(robbed: P
     assert (robbed.signers("2.0"), robbed.signers("3.0")) == (["bob"], ["bob"])
 
 
-def test_what_a_release_lifted_is_lifted_again_and_needs_a_look_of_its_own(people: People) -> None:
+def test_what_a_release_lifted_is_lifted_again_and_needs_a_look_of_its_own(people: CliOrg) -> None:
     office = people.office
     office.release()
     lifts = frozenset({office.case(office.release(action="revoke")).chain[-1].entry.digest})
@@ -94,7 +94,7 @@ def test_what_a_release_lifted_is_lifted_again_and_needs_a_look_of_its_own(peopl
     assert "It has warnings: lift" in people.refused("bob", "approve --again --yes").text
 
 
-def test_an_air_gapped_requester_who_runs_it_twice_asks_once(robbed: People) -> None:
+def test_an_air_gapped_requester_who_runs_it_twice_asks_once(robbed: CliOrg) -> None:
     robbed.run("bob", "fetch --log log.parcel")
     for _ in range(2):
         robbed.run("rita", "start --again --yes --from log.parcel --out signed.parcel")

@@ -6,26 +6,26 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from quorumseal.cli.deadlines import plan_times
+from quorumseal.errors import QuorumsealError
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.refusal import Refusal
-from quorumseal.rules.calendar import Calendar, read_span
-from quorumseal.rules.cases import Ending
+from quorumseal.rules.calendar import BusinessCalendar, read_span
+from quorumseal.rules.ceremony_state import EndReason
 from quorumseal.rules.notes import Reminder, Report
+from quorumseal.rules.policy_settings import PolicySettings
 from quorumseal.rules.statements import read_statement
-from quorumseal.rules.terms import Terms
-from tests.stage.documents import ARTIFACT, DAY, GOOD, names, rule, subject
-from tests.stage.keys import key
-from tests.stage.office import ASKERS, QUORUM
-from tests.stage.people import People
-from tests.stage.table import for_each_row
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, DAY, GOOD, names, rule, subject
+from tests.harness.in_memory_org import ASKERS, QUORUM
+from tests.harness.keys import key
+from tests.harness.table_tests import for_each_row
 
 START = f"start widget@1.0 {ARTIFACT}"
 COUNTS = pytest.mark.policy(rules=(rule("release", QUORUM, ASKERS, requester_counts=True),))
 
 
 @COUNTS
-def test_a_requester_who_counts_asks_and_approves_by_one_yes(people: People) -> None:
+def test_a_requester_who_counts_asks_and_approves_by_one_yes(people: CliOrg) -> None:
     assert "Ask, and approve it for engineering?" in people.run("alice", START, "yes").out
     people.run("alice", f"start widget@2.0 {ARTIFACT} --only-ask --yes")
     assert (people.signers(), people.signers("2.0")) == (["alice"], [])
@@ -33,10 +33,10 @@ def test_a_requester_who_counts_asks_and_approves_by_one_yes(people: People) -> 
 
 @COUNTS
 @pytest.mark.parametrize("lost", ["Request", "Approval"])
-def test_run_again_after_an_interruption_it_doubles_nothing(people: People, lost: str) -> None:
+def test_run_again_after_an_interruption_it_doubles_nothing(people: CliOrg, lost: str) -> None:
     def lose(envelope: Envelope) -> None:
         if type(read_statement(envelope.payload)).__name__ == lost:
-            raise Refusal("coordinator.unreachable", address="acme.example:7443", cause="closed")
+            raise QuorumsealError("coordinator.unreachable", address="acme.example:7443", cause="closed")
         people.link.take_now(envelope)
 
     line, people.link.take = f"{START} --why Now --evidence {ARTIFACT} --deadline 2d --yes", lose
@@ -47,9 +47,9 @@ def test_run_again_after_an_interruption_it_doubles_nothing(people: People, lost
     assert (len(people.cases()), people.signers()) == (1, ["alice"])
 
 
-def test_a_coordinator_that_never_took_a_request_is_not_accused_of_withholding_it(people: People) -> None:
+def test_a_coordinator_that_never_took_a_request_is_not_accused_of_withholding_it(people: CliOrg) -> None:
     def lose(_: Envelope) -> None:
-        raise Refusal("coordinator.unreachable", address="acme.example:7443", cause="closed")
+        raise QuorumsealError("coordinator.unreachable", address="acme.example:7443", cause="closed")
 
     people.link.take = lose
     for _ in range(2):
@@ -57,7 +57,7 @@ def test_a_coordinator_that_never_took_a_request_is_not_accused_of_withholding_i
 
 
 @COUNTS
-def test_an_air_gapped_requester_who_runs_it_twice_sends_each_statement_once(people: People) -> None:
+def test_an_air_gapped_requester_who_runs_it_twice_sends_each_statement_once(people: CliOrg) -> None:
     people.run("bob", "fetch --log log.parcel")
     for _ in range(2):
         people.run("alice", f"{START} --yes --from log.parcel --out signed.parcel")
@@ -68,12 +68,12 @@ def test_an_air_gapped_requester_who_runs_it_twice_sends_each_statement_once(peo
 @pytest.mark.parametrize(
     "new", ["--why Other", f"--evidence {ARTIFACT}", "--deadline 30d", "--download https://x"]
 )
-def test_the_same_files_with_something_new_need_supersede(people: People, new: str) -> None:
+def test_the_same_files_with_something_new_need_supersede(people: CliOrg, new: str) -> None:
     people.run("rita", f"{START} --yes")
     assert people.refused("rita", f"{START} {new} --yes").code == "request.open_exists"
     for _ in range(2):
         people.run("rita", f"{START} {new} --supersede --yes")
-    assert [each.ending for each in people.cases()] == [Ending.SUPERSEDED, None]
+    assert [each.ending for each in people.cases()] == [EndReason.SUPERSEDED, None]
 
 
 @for_each_row(
@@ -97,7 +97,7 @@ def test_the_same_files_with_something_new_need_supersede(people: People, new: s
     ],
 )
 def test_what_cannot_be_asked_is_refused_before_the_question(
-    people: People, who: str, line: str, ends: int, code: str
+    people: CliOrg, who: str, line: str, ends: int, code: str
 ) -> None:
     if not (people.folder / "link").exists():
         people.build(GOOD, f"dist/{ARTIFACT}")
@@ -106,7 +106,7 @@ def test_what_cannot_be_asked_is_refused_before_the_question(
     assert people.refused(who, line, ends=ends).code == code
 
 
-def test_a_folder_names_its_files_by_their_paths_and_a_machine_names_a_person(people: People) -> None:
+def test_a_folder_names_its_files_by_their_paths_and_a_machine_names_a_person(people: CliOrg) -> None:
     people.build(b"1", "dist/linux/tool")
     people.build(b"2", "dist/macos/tool")
     people.run("ci", "start widget@1.0 dist --for rita --yes")
@@ -114,10 +114,10 @@ def test_a_folder_names_its_files_by_their_paths_and_a_machine_names_a_person(pe
     assert "says that it asks for rita" in people.run("alice", "approve widget@1.0 dist --yes").text
     assert people.refused("bob", "cancel widget@1.0 --yes").code == "request.not_yours"
     people.run("rita", "cancel widget@1.0 --yes")
-    assert people.cases()[0].ending is Ending.CANCELLED
+    assert people.cases()[0].ending is EndReason.CANCELLED
 
 
-def test_without_files_it_asks_for_the_approved_bytes_and_never_for_a_strangers(people: People) -> None:
+def test_without_files_it_asks_for_the_approved_bytes_and_never_for_a_strangers(people: CliOrg) -> None:
     people.office.ask("bob", version="2.0")
     people.refused("rita", "start widget@2.0 --yes", ends=2)
     people.office.release(action="break-glass")
@@ -127,7 +127,7 @@ def test_without_files_it_asks_for_the_approved_bytes_and_never_for_a_strangers(
 
 
 @pytest.mark.parametrize("verb", ["revoke", "hold"])
-def test_what_stops_a_release_leaves_out_files_that_good_releases_share(people: People, verb: str) -> None:
+def test_what_stops_a_release_leaves_out_files_that_good_releases_share(people: CliOrg, verb: str) -> None:
     licence = subject("LICENSE", b"free")
     people.office.release(artifacts=(subject(), licence))
     people.office.release("2.0", artifacts=(subject(content=b"2.0"), licence))
@@ -140,7 +140,7 @@ def test_what_stops_a_release_leaves_out_files_that_good_releases_share(people: 
     people.run("rita", "wait widget@2.0", ends=0)
 
 
-def test_a_lift_names_the_revocation_and_each_approver_is_told_what_it_frees(people: People) -> None:
+def test_a_lift_names_the_revocation_and_each_approver_is_told_what_it_frees(people: CliOrg) -> None:
     people.office.release()
     people.office.release(action="revoke")
     assert people.refused("rita", f"start widget@1.1 {ARTIFACT} --yes", ends=4).code == "release.revoked"
@@ -150,7 +150,7 @@ def test_a_lift_names_the_revocation_and_each_approver_is_told_what_it_frees(peo
 
 
 def test_an_extension_counts_from_the_deadline_and_a_reminder_is_not_recommended_twice(
-    people: People,
+    people: CliOrg,
 ) -> None:
     people.office.ask()
     deadline = people.cases()[0].deadline
@@ -162,7 +162,7 @@ def test_an_extension_counts_from_the_deadline_and_a_reminder_is_not_recommended
     assert people.refused("bob", "extend widget@1.0 --deadline 1d").code == "extension.not_allowed"
 
 
-def test_a_report_is_about_the_break_glass_even_while_its_ratification_is_open(people: People) -> None:
+def test_a_report_is_about_the_break_glass_even_while_its_ratification_is_open(people: CliOrg) -> None:
     people.office.release(action="break-glass")
     people.office.ask()
     for _ in range(2):
@@ -186,14 +186,14 @@ FRIDAY = datetime(2027, 1, 8, 12, tzinfo=UTC)
 def test_the_expiry_leaves_room_for_extensions_and_a_witness(
     span: str | None, action: str, deadline: timedelta, expires: timedelta
 ) -> None:
-    terms = Terms(calendar=Calendar(zone="Europe/Berlin", ends="19:00"))
+    terms = PolicySettings(calendar=BusinessCalendar(zone="Europe/Berlin", ends="19:00"))
     planned = plan_times(read_span(span) if span else None, rule(action, QUORUM, ASKERS), terms, at=FRIDAY)
     assert planned == (FRIDAY + deadline, FRIDAY + expires)
 
 
 @COUNTS
 def test_what_a_release_is_for_is_not_signed_as_the_excuse_for_an_alarm(
-    people: People, monkeypatch: pytest.MonkeyPatch
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("missing",))
     people.run("alice", f"{START} --why Faster", "yes", "I read it")
@@ -202,7 +202,7 @@ def test_what_a_release_is_for_is_not_signed_as_the_excuse_for_an_alarm(
 
 
 @pytest.mark.policy(release_keys=(ReleaseKey(key=key("release"), products=names("widget")),))
-def test_who_completes_a_revocation_is_told_that_other_tools_do_not_hear_of_it(people: People) -> None:
+def test_who_completes_a_revocation_is_told_that_other_tools_do_not_hear_of_it(people: CliOrg) -> None:
     people.office.release()
     people.office.ask(action="revoke")
     people.run("alice", "approve widget@1.0 --yes")

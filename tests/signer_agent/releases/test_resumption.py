@@ -5,13 +5,13 @@ from typing import Any
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.policy import RevokedKey
 from quorumseal.rules.notes import decision_notes, require_readable
-from quorumseal.value import replace
-from tests.stage.documents import ARTIFACT, GOOD, approval, need, rule, signer
-from tests.stage.keys import key
-from tests.stage.office import ASKERS, POLICY, QUORUM, ROLES, TERMS
-from tests.stage.people import People
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import ARTIFACT, GOOD, approval, need, rule, signer
+from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM, ROLES, TERMS
+from tests.harness.keys import key
 
 pytestmark = pytest.mark.slow
 
@@ -22,35 +22,35 @@ WITHOUT_DAN: dict[str, Any] = {
 
 
 @pytest.fixture
-def approved(people: People) -> People:
+def approved(people: CliOrg) -> CliOrg:
     """rita has requested widget 1.0 with a reason, and alice has approved it."""
     people.run("rita", f"start widget@1.0 {ARTIFACT} --why Faster. --yes")
     people.run("alice", "approve widget@1.0 --why Reviewed. --yes")
     return people
 
 
-def left_out(people: People, who: str, command: str = "approve") -> list[str]:
+def left_out(people: CliOrg, who: str, command: str = "approve") -> list[str]:
     return [*people.refused(who, f"{command} --again --yes --json").json["left_out"].values()]
 
 
-def drop_rejection(people: People, who: str) -> None:
+def drop_rejection(people: CliOrg, who: str) -> None:
     people.link.take = lambda _: None
     people.run(who, "reject widget@1.0 --why Broken. --yes", ends=3)
     people.link.take = people.link.take_now
 
 
-def end_request(people: People, ending: str) -> None:
+def end_request(people: CliOrg, ending: str) -> None:
     if ending == "policy change":
         people.office.change()
     else:
         people.office.reject(people.cases()[-1].request, "rita")
 
 
-def revoke_dans_key(people: People, good_until: str) -> None:
+def revoke_dans_key(people: CliOrg, good_until: str) -> None:
     people.office.change(revoked_keys=(RevokedKey(id=key("dan").id, good_until=good_until),), **WITHOUT_DAN)
 
 
-def test_41_requests_continue_with_one_command_per_person_after_somebody_is_removed(people: People) -> None:
+def test_41_requests_continue_with_one_command_per_person_after_somebody_is_removed(people: CliOrg) -> None:
     office, versions = people.office, [f"1.{number}" for number in range(1, 42)]
     for version in versions:
         people.build(version.encode())
@@ -71,7 +71,7 @@ def test_41_requests_continue_with_one_command_per_person_after_somebody_is_remo
     people.refused("alice", "approve --again", ends=0)
 
 
-def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(approved: People) -> None:
+def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(approved: CliOrg) -> None:
     approved.office.change()
     for command, exit_code in (("list", 0), ("wait widget@1.0", 3), ("show widget@1.0", 0)):
         answer = approved.run("rita", command, ends=exit_code)
@@ -97,7 +97,7 @@ def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(ap
 )
 @pytest.mark.parametrize(("option", "signers"), [("", ["bob"]), ("--only-ask", [])])
 def test_a_requester_who_counts_resumes_and_renews_a_revocation_with_one_yes(
-    people: People, option: str, signers: list[str]
+    people: CliOrg, option: str, signers: list[str]
 ) -> None:
     people.office.release()
     people.run("bob", "revoke widget@1.0 --why Broken. --yes")
@@ -106,7 +106,7 @@ def test_a_requester_who_counts_resumes_and_renews_a_revocation_with_one_yes(
     assert (people.cases()[-1].ending, people.signers()) == (None, signers)
 
 
-def test_a_request_with_other_files_is_left_out_for_a_review(approved: People) -> None:
+def test_a_request_with_other_files_is_left_out_for_a_review(approved: CliOrg) -> None:
     approved.office.change()
     approved.build(b"other")
     approved.run("rita", f"start widget@1.0 {ARTIFACT} --why Faster. --yes")
@@ -117,7 +117,7 @@ def test_a_request_with_other_files_is_left_out_for_a_review(approved: People) -
 
 @pytest.mark.parametrize(("who", "command"), [("alice", "approve"), ("rita", "start")])
 def test_a_rejection_that_the_coordinator_dropped_is_not_undone(
-    approved: People, who: str, command: str
+    approved: CliOrg, who: str, command: str
 ) -> None:
     drop_rejection(approved, who)
     approved.office.change()
@@ -129,7 +129,7 @@ def test_a_rejection_that_the_coordinator_dropped_is_not_undone(
 
 @pytest.mark.parametrize("ending", ["policy change", "cancellation"])
 def test_a_dropped_veto_raises_the_alarm_when_another_request_releases_the_files(
-    approved: People, ending: str
+    approved: CliOrg, ending: str
 ) -> None:
     drop_rejection(approved, "carol")
     end_request(approved, ending)
@@ -142,7 +142,7 @@ def test_a_dropped_veto_raises_the_alarm_when_another_request_releases_the_files
 
 
 @pytest.mark.parametrize("ending", ["policy change", "cancellation"])
-def test_a_void_release_that_the_signer_rejected_is_not_approved_again(people: People, ending: str) -> None:
+def test_a_void_release_that_the_signer_rejected_is_not_approved_again(people: CliOrg, ending: str) -> None:
     good_until = people.office.state.ledger.head
     people.office.release(by="bob dan")
     revoke_dans_key(people, good_until)
@@ -157,7 +157,7 @@ def test_a_void_release_that_the_signer_rejected_is_not_approved_again(people: P
 
 @pytest.mark.parametrize("is_rebuilt", [False, True])
 def test_a_full_review_can_approve_a_new_request_after_a_dropped_rejection(
-    approved: People, is_rebuilt: bool
+    approved: CliOrg, is_rebuilt: bool
 ) -> None:
     drop_rejection(approved, "carol")
     end_request(approved, "cancellation")
@@ -174,7 +174,7 @@ def test_a_full_review_can_approve_a_new_request_after_a_dropped_rejection(
     assert "rejection" not in approved.run("carol", "list").text
 
 
-def test_canceling_a_request_in_the_objectors_name_does_not_erase_a_dropped_veto(approved: People) -> None:
+def test_canceling_a_request_in_the_objectors_name_does_not_erase_a_dropped_veto(approved: CliOrg) -> None:
     drop_rejection(approved, "carol")
     end_request(approved, "policy change")
     approved.office.ask("ci", on_behalf_of="carol")
@@ -184,7 +184,7 @@ def test_canceling_a_request_in_the_objectors_name_does_not_erase_a_dropped_veto
     assert "never reached the log, and it was APPROVED" in approved.run("carol", "list").text
 
 
-def test_approving_a_fixed_build_keeps_the_dropped_veto_of_the_bad_one(people: People) -> None:
+def test_approving_a_fixed_build_keeps_the_dropped_veto_of_the_bad_one(people: CliOrg) -> None:
     def request_build(content: bytes) -> None:
         people.build(content)
         people.run("rita", f"start widget@1.0 {ARTIFACT} LICENSE --yes")
@@ -203,7 +203,7 @@ def test_approving_a_fixed_build_keeps_the_dropped_veto_of_the_bad_one(people: P
 
 @pytest.mark.parametrize("who", ["carol", "rita"], ids=["veto", "cancellation"])
 def test_a_logged_rejection_of_the_resumed_request_replaces_the_dropped_one(
-    approved: People, who: str
+    approved: CliOrg, who: str
 ) -> None:
     drop_rejection(approved, who)
     approved.office.change()
@@ -212,7 +212,7 @@ def test_a_logged_rejection_of_the_resumed_request_replaces_the_dropped_one(
     assert "rejection" not in approved.run(who, "list").text
 
 
-def test_a_dropped_cancellation_does_not_object_to_the_requesters_new_request(approved: People) -> None:
+def test_a_dropped_cancellation_does_not_object_to_the_requesters_new_request(approved: CliOrg) -> None:
     drop_rejection(approved, "rita")
     approved.office.change()
     approved.run("rita", f"start widget@1.0 {ARTIFACT} --yes")
@@ -220,7 +220,7 @@ def test_a_dropped_cancellation_does_not_object_to_the_requesters_new_request(ap
     assert "APPROVED" not in approved.run("rita", "list").text
 
 
-def test_a_review_against_a_release_that_became_void_is_not_renewed(people: People) -> None:
+def test_a_review_against_a_release_that_became_void_is_not_renewed(people: CliOrg) -> None:
     good_until = people.office.state.ledger.head
     people.office.release("0.9", by="bob dan")
     people.run("rita", f"start widget@1.0 {ARTIFACT} --yes")
@@ -230,7 +230,7 @@ def test_a_review_against_a_release_that_became_void_is_not_renewed(people: Peop
     assert "may have been compared with" in people.refused("alice", "approve --again --yes").text
 
 
-def test_a_void_release_with_unreadable_notes_affects_only_its_own_row(people: People) -> None:
+def test_a_void_release_with_unreadable_notes_affects_only_its_own_row(people: CliOrg) -> None:
     office, good_until = people.office, people.office.state.ledger.head
     office.release(by="alice dan")
     unreadable = office.force_request("bob", version="6.6", notes={"future_field": 1})
@@ -245,7 +245,7 @@ def test_a_void_release_with_unreadable_notes_affects_only_its_own_row(people: P
     assert {case.request.version for case in office.state.open.values()} == {"1.0", "2.0"}
 
 
-def test_a_new_warning_in_the_log_needs_a_new_review(approved: People) -> None:
+def test_a_new_warning_in_the_log_needs_a_new_review(approved: CliOrg) -> None:
     approved.office.change()
     approved.run("rita", "start --again --yes")
     approved.office.release("2.0")
@@ -255,7 +255,7 @@ def test_a_new_warning_in_the_log_needs_a_new_review(approved: People) -> None:
     )
 
 
-def test_a_colleagues_warning_needs_a_new_review_only_from_those_who_have_not_seen_it(people: People) -> None:
+def test_a_colleagues_warning_needs_a_new_review_only_from_those_who_have_not_seen_it(people: CliOrg) -> None:
     people.office.change(rules=(rule("release", (need("engineering", 2), need("security", 2)), ASKERS),))
     people.office.ask()
     people.run("alice", "approve widget@1.0 --yes")
@@ -270,20 +270,20 @@ def test_a_colleagues_warning_needs_a_new_review_only_from_those_who_have_not_se
     assert left_out(people, "alice") == ["review.warnings"]
 
 
-def test_a_check_that_the_new_policy_adds_is_not_claimed(approved: People) -> None:
+def test_a_check_that_the_new_policy_adds_is_not_claimed(approved: CliOrg) -> None:
     quorum = (replace(need("engineering"), checks=frozenset({"scan"})), need("security"))
     approved.office.change(rules=(rule("release", quorum, ASKERS),))
     approved.run("rita", "start --again --yes")
     assert left_out(approved, "alice") == ["decision.checks"]
 
 
-def test_an_approval_is_not_renewed_in_a_role_that_the_signer_has_gained(approved: People) -> None:
+def test_an_approval_is_not_renewed_in_a_role_that_the_signer_has_gained(approved: CliOrg) -> None:
     approved.office.change(signers=(signer("alice", "security"), *POLICY.signers[1:]))
     approved.run("rita", "start --again --yes")
     assert left_out(approved, "alice") == ["decision.no_role"]
 
 
-def test_a_request_by_another_key_of_the_signer_or_a_break_glass_is_not_resumed(people: People) -> None:
+def test_a_request_by_another_key_of_the_signer_or_a_break_glass_is_not_resumed(people: CliOrg) -> None:
     people.office.ask("dan/spare")
     people.office.ask("dan", "break-glass", "2.0")
     people.office.change()
@@ -292,7 +292,7 @@ def test_a_request_by_another_key_of_the_signer_or_a_break_glass_is_not_resumed(
     assert "widget 2.0 cannot be resumed" in answer.text
 
 
-def test_air_gapped_signers_resume_and_renew_once(approved: People) -> None:
+def test_air_gapped_signers_resume_and_renew_once(approved: CliOrg) -> None:
     approved.office.change()
     for who, command in (("rita", "start"), ("alice", "approve")):
         approved.run("bob", "fetch --log log.parcel")

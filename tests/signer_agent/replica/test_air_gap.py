@@ -7,13 +7,13 @@ import pytest
 
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import DecisionNotes
-from quorumseal.wire.parcels import ForkProof, SignedItem, read_parcel
+from quorumseal.wire.transfer_files import SignedItem, SplitViewProof, read_parcel
 from signer_agent.agent import Agent
-from signer_agent.parcel_link import ParcelLink
-from signer_agent.parcels import deliver_parcel, write_copy
-from tests.stage.agents import Laptops, branch_of, code_of
-from tests.stage.documents import approval, sign
-from tests.stage.office import ROLES
+from signer_agent.offline_transfer import deliver_parcel, write_copy
+from signer_agent.offline_transport import OfflineTransport
+from tests.harness.agents import AgentFactory, branch_of, code_of
+from tests.harness.documents import approval, sign
+from tests.harness.in_memory_org import ROLES
 
 REASON = Attachment.of(b"looks good", salt=bytes(16))
 NOTES = DecisionNotes(reason=REASON.digest).to_json()
@@ -22,22 +22,22 @@ NOTES = DecisionNotes(reason=REASON.digest).to_json()
 @pytest.fixture(autouse=True)
 def small_pages_in_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("quorumseal.wire.link._FULL_PAGE_BYTES", 2000)
+    monkeypatch.setattr("quorumseal.wire.transport._FULL_PAGE_BYTES", 2000)
 
 
-def carried(laptops: Laptops, out: str | None = "signed") -> Agent:
+def carried(laptops: AgentFactory, out: str | None = "signed") -> Agent:
     write_copy(laptops.open("dan"), "log")
-    carol = laptops.open("carol", ParcelLink("log", out))
+    carol = laptops.open("carol", OfflineTransport("log", out))
     carol.sync()
     return carol
 
 
-def deliver(laptops: Laptops) -> list[tuple[str, str | None]]:
+def deliver(laptops: AgentFactory) -> list[tuple[str, str | None]]:
     delivered = deliver_parcel(laptops.open("dan"), "signed")
     return [(each.what, each.refusal.code if each.refusal else None) for each in delivered if each.statement]
 
 
-def test_an_air_gapped_signer_reads_approves_and_witnesses(laptops: Laptops) -> None:
+def test_an_air_gapped_signer_reads_approves_and_witnesses(laptops: AgentFactory) -> None:
     office = laptops.office
     asked = office.approve(office.ask(), "alice", notes=NOTES)
     laptops.link.attachments, laptops.link.proposals = {REASON.digest: REASON}, [office.propose("alice")]
@@ -55,7 +55,7 @@ def test_an_air_gapped_signer_reads_approves_and_witnesses(laptops: Laptops) -> 
     assert office.case(asked).is_witnessed
 
 
-def test_a_lost_file_is_written_again_even_for_a_request_and_its_approval(laptops: Laptops) -> None:
+def test_a_lost_file_is_written_again_even_for_a_request_and_its_approval(laptops: AgentFactory) -> None:
     laptops.office.release()
     office, carol = laptops.office, carried(laptops)
     asked = office.draft("carol", "hold")
@@ -67,19 +67,19 @@ def test_a_lost_file_is_written_again_even_for_a_request_and_its_approval(laptop
     assert laptops.link.attachments == {REASON.digest: REASON}
 
 
-def test_a_parcel_may_be_old_or_lead_into_a_new_log(laptops: Laptops) -> None:
+def test_a_parcel_may_be_old_or_lead_into_a_new_log(laptops: AgentFactory) -> None:
     write_copy(laptops.open("dan"), "old")
     laptops.office.release()
     carried(laptops, None)
     laptops.office.release("2.0")
     laptops.link.start_new_log()
     assert carried(laptops, None).state == laptops.office.state
-    assert laptops.open("carol", ParcelLink("old", None)).sync() == laptops.office.state
-    assert laptops.open("bob", ParcelLink("log", None)).sync() == laptops.office.state
+    assert laptops.open("carol", OfflineTransport("old", None)).sync() == laptops.office.state
+    assert laptops.open("bob", OfflineTransport("log", None)).sync() == laptops.office.state
 
 
 @pytest.mark.parametrize("requests", [1, 9])
-def test_a_parcel_of_another_history_proves_a_fork(laptops: Laptops, requests: int) -> None:
+def test_a_parcel_of_another_history_proves_a_fork(laptops: AgentFactory, requests: int) -> None:
     other = branch_of(laptops.office)
     laptops.office.release()
     laptops.synced("rita")
@@ -87,25 +87,27 @@ def test_a_parcel_of_another_history_proves_a_fork(laptops: Laptops, requests: i
         other.ask(version=f"2.{number}")
     laptops.link.office = other
     write_copy(laptops.open("dan"), "log")
-    assert code_of(laptops.open("rita", ParcelLink("log", None)).sync) == "log.fork"
+    assert code_of(laptops.open("rita", OfflineTransport("log", None)).sync) == "log.fork"
 
     laptops.link.is_down = True
     write_copy(laptops.open("rita"), "proof")
-    assert any(isinstance(each, ForkProof) for each in read_parcel("proof"))
+    assert any(isinstance(each, SplitViewProof) for each in read_parcel("proof"))
 
 
 @pytest.mark.parametrize(
     ("out", "code"), [(None, "usage.arguments"), ("log", "usage.arguments"), ("notes", "parcel.unknown")]
 )
 def test_no_key_is_opened_while_there_is_no_place_for_its_signature(
-    laptops: Laptops, out: str | None, code: str
+    laptops: AgentFactory, out: str | None, code: str
 ) -> None:
     Path("notes").write_text("mine")
     write_copy(laptops.open("dan"), "log")
-    assert code_of(laptops.open("carol", ParcelLink("log", out)).open_signing_key) == code
+    assert code_of(laptops.open("carol", OfflineTransport("log", out)).open_signing_key) == code
 
 
-def test_a_delivery_that_the_log_lacks_is_no_delivery_and_half_a_file_is_not_sent(laptops: Laptops) -> None:
+def test_a_delivery_that_the_log_lacks_is_no_delivery_and_half_a_file_is_not_sent(
+    laptops: AgentFactory,
+) -> None:
     office = laptops.office
     asked = office.ask()
     carried(laptops).send(approval("carol", asked, office.now, ROLES), ())

@@ -6,13 +6,13 @@ from pathlib import Path
 
 import pytest
 
+from quorumseal.frozen import replace
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.rules.attachments import Attachment
-from quorumseal.value import replace
 from signer_agent.replica import database
-from tests.stage.agents import Laptops, code_of
-from tests.stage.documents import rejection, sign
-from tests.stage.office import ROLES
+from tests.harness.agents import AgentFactory, code_of
+from tests.harness.documents import rejection, sign
+from tests.harness.in_memory_org import ROLES
 
 
 def running(statement: str) -> Callable[[Path], None]:
@@ -36,7 +36,9 @@ FAULTS: dict[str, tuple[Callable[[Path], object], str]] = {
 
 
 @pytest.mark.parametrize("fault", FAULTS)
-def test_a_replica_that_cannot_be_used_is_refused_and_may_be_moved_away(laptops: Laptops, fault: str) -> None:
+def test_a_replica_that_cannot_be_used_is_refused_and_may_be_moved_away(
+    laptops: AgentFactory, fault: str
+) -> None:
     laptops.synced("dan").close()
     file, (spoil, code) = laptops.home("dan").replica_file, FAULTS[fault]
     spoil(file)
@@ -45,18 +47,18 @@ def test_a_replica_that_cannot_be_used_is_refused_and_may_be_moved_away(laptops:
     assert laptops.synced("dan").state == laptops.office.state
 
 
-def test_a_replica_of_another_root_is_never_shown(laptops: Laptops) -> None:
+def test_a_replica_of_another_root_is_never_shown(laptops: AgentFactory) -> None:
     laptops.synced("dan").home.write_trust(replace(laptops.office.trust, root=FIRST_HEAD))
     dan = laptops.open("dan")
     assert [code_of(each) for each in (dan.sync_if_possible, lambda: dan.state)] == ["home.foreign"] * 2
 
 
-def test_all_files_are_their_owners_alone(laptops: Laptops) -> None:
+def test_all_files_are_their_owners_alone(laptops: AgentFactory) -> None:
     home = laptops.synced("alice").home
     assert [each for each in home.folder.iterdir() if each.stat().st_mode & 0o077] == [home.trust_file]
 
 
-def test_a_full_disk_loses_nothing_and_nothing_is_sent_that_was_not_kept(laptops: Laptops) -> None:
+def test_a_full_disk_loses_nothing_and_nothing_is_sent_that_was_not_kept(laptops: AgentFactory) -> None:
     office, asked = laptops.office, laptops.office.ask()
     dan, laptops.link.is_down = laptops.synced("dan"), True
     assert code_of(lambda: dan.send(rejection("dan", asked, office.now, ROLES), ()))
@@ -71,7 +73,7 @@ def test_a_full_disk_loses_nothing_and_nothing_is_sent_that_was_not_kept(laptops
 
 
 def test_a_process_that_never_gives_up_the_lock_is_named(
-    laptops: Laptops, monkeypatch: pytest.MonkeyPatch
+    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(database, "_MAX_LOCK_SECONDS", 0)
     with laptops.open("dan").replica.file.writing():
@@ -79,7 +81,7 @@ def test_a_process_that_never_gives_up_the_lock_is_named(
 
 
 def test_a_migration_follows_a_backup_is_whole_or_nothing_and_shuts_out_the_older_program(
-    laptops: Laptops, monkeypatch: pytest.MonkeyPatch
+    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The next version of the replica's tables is made up."""
     office, asked, released = laptops.office, laptops.office.ask(), database._MIGRATIONS

@@ -1,11 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
-from quorumseal.value import replace
-from tests.stage.agents import Laptops, code_of, write_key
-from tests.stage.documents import signer
-from tests.stage.keys import key, secret
+from quorumseal.frozen import replace
+from tests.harness.agents import AgentFactory, code_of, write_key
+from tests.harness.documents import signer
+from tests.harness.keys import key, secret
 
 
-def test_the_next_key_takes_over_once_the_policy_lists_it(laptops: Laptops) -> None:
+def test_the_next_key_takes_over_once_the_policy_lists_it(laptops: AgentFactory) -> None:
     home, office = laptops.home("rita"), laptops.office
     settings = replace(home.read_settings(), next_key=str(home.folder / "next.key"))
     home.write_settings(settings)

@@ -1,14 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 import pytest
 
-from quorumseal.refusal import Refusal
+from quorumseal.errors import QuorumsealError
 from signer_agent.agent import Agent
-from tests.stage.agents import Laptops, branch_of, code_of
-from tests.stage.documents import approval
-from tests.stage.office import ROLES
+from tests.harness.agents import AgentFactory, branch_of, code_of
+from tests.harness.documents import approval
+from tests.harness.in_memory_org import ROLES
 
 
-def test_the_last_approver_ends_with_the_release_witnessed_in_four_calls(laptops: Laptops) -> None:
+def test_the_last_approver_ends_with_the_release_witnessed_in_four_calls(laptops: AgentFactory) -> None:
     office = laptops.office
     asked = office.approve(office.ask(), "alice")
     carol = laptops.synced("carol")
@@ -19,7 +19,7 @@ def test_the_last_approver_ends_with_the_release_witnessed_in_four_calls(laptops
     assert office.case(asked).is_witnessed
 
 
-def test_nothing_is_cosigned_that_helps_nobody(laptops: Laptops) -> None:
+def test_nothing_is_cosigned_that_helps_nobody(laptops: AgentFactory) -> None:
     laptops.synced("dan")
     assert laptops.link.cosigned == []
     laptops.synced("alice")
@@ -28,16 +28,18 @@ def test_nothing_is_cosigned_that_helps_nobody(laptops: Laptops) -> None:
     assert len(laptops.link.cosigned) == 1
 
 
-def test_a_refused_cosignature_stops_no_command(laptops: Laptops, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_refused_cosignature_stops_no_command(
+    laptops: AgentFactory, capsys: pytest.CaptureFixture[str]
+) -> None:
     def refuse(_note: bytes) -> None:
-        raise Refusal("coordinator.refused")
+        raise QuorumsealError("coordinator.refused")
 
     laptops.link.cosign = refuse  # type: ignore[method-assign, assignment]
     assert laptops.open("alice").sync() == laptops.office.state
     assert "cosignature" in capsys.readouterr().err
 
 
-def without_replica(laptops: Laptops, agent: Agent) -> Agent:
+def without_replica(laptops: AgentFactory, agent: Agent) -> Agent:
     agent.close()
     agent.home.replica_file.unlink()
     return laptops.open(agent.settings.name)
@@ -45,7 +47,7 @@ def without_replica(laptops: Laptops, agent: Agent) -> Agent:
 
 @pytest.mark.parametrize(("more_entries", "code"), [(0, "log.behind"), (9, "log.fork")])
 def test_a_witness_that_lost_its_replica_cosigns_no_other_history(
-    laptops: Laptops, more_entries: int, code: str
+    laptops: AgentFactory, more_entries: int, code: str
 ) -> None:
     office = laptops.office
     asked = office.ask()
@@ -63,7 +65,7 @@ def test_a_witness_that_lost_its_replica_cosigns_no_other_history(
     assert bool(alice.replica.forks()) == (code == "log.fork")
 
 
-def test_it_goes_on_with_the_same_history_and_in_a_new_log(laptops: Laptops) -> None:
+def test_it_goes_on_with_the_same_history_and_in_a_new_log(laptops: AgentFactory) -> None:
     alice = without_replica(laptops, laptops.synced("alice"))
     laptops.office.release(witness="")
     alice.sync()
@@ -72,13 +74,13 @@ def test_it_goes_on_with_the_same_history_and_in_a_new_log(laptops: Laptops) -> 
     assert len(laptops.link.cosigned) == 3
 
 
-def test_a_witness_that_cannot_read_what_it_cosigned_does_not_start_afresh(laptops: Laptops) -> None:
+def test_a_witness_that_cannot_read_what_it_cosigned_does_not_start_afresh(laptops: AgentFactory) -> None:
     laptops.home("alice").cosigned_file.write_bytes(b"")
     assert code_of(laptops.open("alice").sync) == "home.damaged"
     assert laptops.link.cosigned == []
 
 
-def test_a_forked_agent_cosigns_neither_history(laptops: Laptops) -> None:
+def test_a_forked_agent_cosigns_neither_history(laptops: AgentFactory) -> None:
     one, other = laptops.office, branch_of(laptops.office)
     one.release(witness="")
     other.release("2.0", witness="")

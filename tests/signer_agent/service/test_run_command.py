@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 
-from tests.stage.team import Team
+from tests.harness.process_org import ProcessOrg
 
 
 def read_until(process: subprocess.Popen[str], words: str) -> None:
@@ -14,7 +14,7 @@ def read_until(process: subprocess.Popen[str], words: str) -> None:
 
 
 @pytest.mark.slow
-def test_it_needs_no_signing_key_outlasts_an_outage_and_ends_on_sigterm(team: Team) -> None:
+def test_it_needs_no_signing_key_outlasts_an_outage_and_ends_on_sigterm(team: ProcessOrg) -> None:
     team.found()
     for file in (team.machine("carol") / ".quorumseal").glob("*.key"):
         if file.name != "agent.key":

@@ -34,7 +34,7 @@ var (
 	secretKeys = map[string]ed25519.PrivateKey{}
 )
 
-// thief turns a draft into signed files. The project's tests/fuzz/thief.py says how a draft is written.
+// thief turns a draft into signed files. The project's tests/fuzz/attacker.py says how a draft is written.
 type thief struct {
 	theft     int
 	overhears bool

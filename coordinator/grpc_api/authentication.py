@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Who calls.  Cheap checks come first, since a stranger can send many calls."""
+
+import asyncio
+import re
+from collections import Counter
+from collections.abc import Callable, Iterable
+from functools import lru_cache
+from ipaddress import IPv6Address, IPv6Network, ip_address
+from typing import Final
+from urllib.parse import unquote
+
+from coordinator.membership.members import Caller
+from coordinator.membership.membership import Membership
+from coordinator.writer.writer import Writer
+from quorumseal.addon_api.rpc import JobAdmission
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.wire.auth_tokens import CALL_HEADER, VERSION_HEADER, AuthToken
+
+_OPEN_TO_INVITATIONS: Final = ("GetInvitation", "Enroll")
+_OPEN_TO_BLOCKED_ROOT_MEMBERS: Final = ("ReadLog", "GetProposals", "PutProposal")
+"""The calls needed to sign a policy. Without them, two members could lock out the whole root."""
+MIN_MAJOR_VERSION: Final = 1
+"""Of callers.  docs/compatibility.md says when it may rise."""
+MAX_REFUSALS_PER_SECOND: Final = 64
+"""For the strangers of one network; later ones wait longer."""
+
+
+class Authenticator:
+    """Knows a caller by the key that signed its token."""
+
+    def __init__(
+        self, writer: Writer, membership: Membership, find_admission: Callable[[], JobAdmission | None]
+    ) -> None:
+        self._writer, self._membership, self._find_admission = writer, membership, find_admission
+        self._check_signed = lru_cache(maxsize=4096)(AuthToken.check_signed)
+
+    def require_serving(self) -> None:
+        self._writer.require_serving()
+
+    def identify(self, method: str, metadata: Iterable[tuple[str, str | bytes]]) -> Caller:
+        """Return a caller who may make this call now."""
+        token = AuthToken.read([str(value) for name, value in metadata if name == CALL_HEADER])
+        caller = self._membership.find_caller(token.key)
+        if caller is None:
+            raise QuorumsealError("invitation.unknown" if method == "GetInvitation" else "caller.unknown")
+        self._check_signed(token, caller.key, self._membership.organisation)
+        is_exempt = caller.is_in_root and method in _OPEN_TO_BLOCKED_ROOT_MEMBERS
+        require(is_exempt or not caller.is_blocked, "key.blocked", signer=caller.name)
+        _check_version(metadata)
+
+        clock = self._writer.clock
+        clock.compare_with_caller(token.signed_at)
+        at = clock.now()
+        require(token.holds_at(at), "caller.clock", at=at)
+        require(method in _OPEN_TO_INVITATIONS or not caller.is_invitation, "caller.not_allowed")
+        return caller
+
+    async def identify_job(self, metadata: Iterable[tuple[str, str | bytes]]) -> Caller:
+        """A job has no key.  An add-on knows it by its forge's token."""
+        admit, head = self._find_admission(), self._writer.head
+        if admit is None or head is None:
+            raise QuorumsealError("job.closed")
+        _check_version(metadata)
+        header = ",".join(str(value) for name, value in metadata if name == CALL_HEADER)
+        job = await admit(header, head.state)
+        return Caller(name=job.person, key=job.key, account=f"job of {job.person}", start_for_job=job.start)
+
+    def check_still_known(self, caller: Caller) -> None:
+        """Refuse somebody who was removed or blocked while their call waited."""
+        present = self._membership.find_caller(caller.key.raw)
+        require(present is not None and (caller.is_blocked or not present.is_blocked), "caller.unknown")
+
+
+def _check_version(metadata: Iterable[tuple[str, str | bytes]]) -> None:
+    """Whoever names no version counts as the first.  It is the caller's word, and guards nothing."""
+    major = re.match(r"[0-9]{1,4}", str(dict(metadata).get(VERSION_HEADER)))
+    require((int(major[0]) if major else 1) >= MIN_MAJOR_VERSION, "caller.version")
+
+
+class AuthFailureThrottle:
+    """Delays the refusals of strangers, the longer the more of them come from one network."""
+
+    def __init__(self, min_seconds: float) -> None:
+        self._min_seconds = min_seconds
+        self._waiting = Counter[str]()
+
+    async def wait(self, peer: str) -> None:
+        network = network_of(peer)
+        self._waiting[network] += 1
+        try:
+            await asyncio.sleep(max(self._min_seconds, self._waiting[network] / MAX_REFUSALS_PER_SECOND))
+        finally:
+            self._waiting[network] -= 1
+            if not self._waiting[network]:
+                del self._waiting[network]
+
+
+def network_of(peer: str) -> str:
+    """Return the caller's IPv4 address, or its IPv6 network: one customer has a /64."""
+    host = unquote(peer.partition(":")[2]).rpartition(":")[0].strip("[]").partition("%")[0]
+    try:
+        address = ip_address(host)
+    except ValueError:
+        return peer
+    if isinstance(address, IPv6Address):
+        return str(address.ipv4_mapped or IPv6Network((address, 64), strict=False))
+    return str(address)

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Pages of the log for agents.  One that waits for news costs a future, and no thread."""
+
+import asyncio
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+from coordinator.grpc_api.caller_limits import ConcurrencySlot
+from coordinator.writer.writer import Writer
+from quorumseal.errors import require
+from quorumseal.wire.transport import LogPage
+
+_WATCH_SECONDS: Final = 0.5
+
+
+class LogPager:
+    """Used in the server's event loop."""
+
+    def __init__(self, writer: Writer) -> None:
+        self._writer = writer
+        self._waiting: set[asyncio.Future[None]] = set()
+        self._waiting_for_others: set[asyncio.Future[None]] = set()
+        self._is_closed = False
+
+    def start(self) -> None:
+        loop = asyncio.get_running_loop()
+
+        def on_head(_: object) -> None:
+            with suppress(RuntimeError):  # the loop has ended
+                loop.call_soon_threadsafe(self._wake)
+
+        self._writer.watch(on_head)
+        self._watch_serving()
+
+    def close(self) -> None:
+        self._is_closed = True
+        self._send_away()
+
+    async def read(
+        self, turn: ConcurrencySlot, origin: str | None, start: int, wait_seconds: float
+    ) -> LogPage:
+        reader = self._writer.reader
+        page = reader.find_page(origin, start)
+        # A caller who is ahead, or in another log, learns that at once.
+        has_all = page is not None and (page.origin, page.start) == (origin or "", start) and not page.entries
+        if has_all and wait_seconds:
+            await turn.pause(partial(self._wait, 0 if self._is_closed else wait_seconds))
+            require(not self._is_closed, "coordinator.closing")
+            self._writer.require_serving()
+            page = reader.find_page(origin, start)
+        if page is not None:
+            return page
+        return await turn.in_thread(partial(reader.read_page, origin, start))
+
+    async def wait_while_serving(
+        self, turn: ConcurrencySlot, answer: asyncio.Future[bytes], seconds: float
+    ) -> None:
+        """Wait for something else than the log, and be sent to the next address like its readers."""
+        end = asyncio.get_running_loop().create_future()
+
+        async def wait() -> None:
+            timeout = 0 if self._is_closed else seconds
+            await asyncio.wait([answer, end], timeout=timeout, return_when=asyncio.FIRST_COMPLETED)
+
+        self._waiting_for_others.add(end)
+        try:
+            await turn.pause(wait)
+        finally:
+            self._waiting_for_others.discard(end)
+        require(not self._is_closed, "coordinator.closing")
+        self._writer.require_serving()
+
+    def _send_away(self) -> None:
+        self._wake()
+        waiting, self._waiting_for_others = self._waiting_for_others, set()
+        for end in waiting:
+            end.set_result(None)
+
+    async def _wait(self, seconds: float) -> None:
+        news = asyncio.get_running_loop().create_future()
+        self._waiting.add(news)
+        try:
+            await asyncio.wait([news], timeout=seconds)
+        finally:
+            self._waiting.discard(news)
+
+    def _wake(self) -> None:
+        waiting, self._waiting = self._waiting, set()
+        for news in waiting:
+            news.set_result(None)
+
+    def _watch_serving(self) -> None:
+        """Send those who wait to the next address once this coordinator stands by."""
+        if not self._writer.is_serving:
+            self._send_away()
+        asyncio.get_running_loop().call_later(_WATCH_SECONDS, self._watch_serving)

@@ -1,0 +1,235 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One method for each call.  Its caller is admitted, and its message is hostile."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
+from functools import partial
+from typing import Any, Final, TypeAlias, TypeVar
+
+from google.protobuf.message import Message
+
+from coordinator.grpc_api.caller_limits import ConcurrencySlot
+from coordinator.grpc_api.log_paging import LogPager
+from coordinator.grpc_api.records import list_records, read_record
+from coordinator.grpc_api.statements import MAX_ATTACHMENTS, take_statement
+from coordinator.membership.enrollments import check_usable
+from coordinator.membership.membership import Membership, take_enrolment
+from coordinator.process.limits import MIB, Limits
+from coordinator.storage.storage import Transaction
+from coordinator.writer.writer import Writer
+from quorumseal.addon_api.rpc import AddOnCall, CallHandler
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.values import check_digest
+from quorumseal.rules.attachments import MAX_ATTACHED_BYTES, Attachment
+from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.state import LogState
+from quorumseal.wire.messages import (
+    MAX_DIGESTS_PER_CALL,
+    MAX_WAIT_SECONDS,
+    at_most,
+    read_envelope,
+    read_object,
+    write_envelope,
+)
+from quorumseal.wire.transport import PublishedRelease
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+
+Answer: TypeAlias = Callable[[Any, ConcurrencySlot], Awaitable[Message]]
+_Result = TypeVar("_Result")
+
+MAX_STATEMENT_BYTES: Final = MIB
+MAX_MESSAGE_BYTES: Final = MAX_ATTACHED_BYTES + 2 * MAX_STATEMENT_BYTES
+_MAX_NOTE_BYTES: Final = 4096
+_COSIGN_COST: Final = 1e-3
+"""Processor seconds in the writer, roughly."""
+_MAX_BATCH_BYTES: Final = MIB
+"""Of several attachments in one answer."""
+
+
+class CoordinatorServicer:
+    """What the coordinator does for its callers."""
+
+    def __init__(
+        self,
+        writer: Writer,
+        membership: Membership,
+        get_published: Callable[[str | None], PublishedRelease],
+        find_handler: Callable[[str], CallHandler | None],
+        limits: Limits,
+    ) -> None:
+        self._writer, self._membership, self._published = writer, membership, get_published
+        self._find_handler, self._limits = find_handler, limits
+        self.pages = LogPager(writer)
+        self.by_call: Mapping[str, Answer] = {
+            "Start": partial(self._submit, wire.StartResponse()),
+            "StartForJob": self._start_for_job,
+            "Decide": partial(self._submit, wire.DecideResponse()),
+            "Declare": partial(self._submit, wire.DeclareResponse()),
+            "GetRecord": self._get_record,
+            "ListRecords": self._list_records,
+            "GetPublished": self._get_published,
+            "ReadLog": self._read_log,
+            "Cosign": self._cosign,
+            "GetAttachment": self._get_attachment,
+            "GetPolicy": self._get_policy,
+            "PutProposal": self._put_proposal,
+            "GetProposals": self._get_proposals,
+            "GetInvitation": self._get_invitation,
+            "Enroll": self._enroll,
+            "CallAddOn": self._call_add_on,
+        }
+
+    async def _submit(
+        self,
+        done: Message,
+        request: wire.StartRequest | wire.DecideRequest | wire.DeclareRequest,
+        turn: ConcurrencySlot,
+    ) -> Message:
+        """A statement says itself what it is and whose.  So anybody may bring an air-gapped colleague's."""
+        require(request.statement.ByteSize() <= MAX_STATEMENT_BYTES, "limit.size")
+        envelope = read_envelope(request.statement)
+        sent = (Attachment(data=data) for data in at_most(MAX_ATTACHMENTS, request.attachments))
+        attachments = {each.digest: each for each in sent}
+        work = partial(take_statement, envelope, attachments, self._limits.attached_bytes_per_day)
+        await turn.in_writer(self._writer, work)
+        return done
+
+    async def _start_for_job(self, request: wire.StartForJobRequest, turn: ConcurrencySlot) -> Message:
+        assert turn.caller.start_for_job is not None  # noqa: S101 - no other caller is admitted
+        await turn.in_thread(partial(turn.caller.start_for_job, request))
+        return wire.StartForJobResponse()
+
+    async def _get_record(self, request: wire.GetRecordRequest, turn: ConcurrencySlot) -> Message:
+        at = self._writer.clock.now()
+        read = partial(read_record, product=request.product, version=request.version, at=at)
+        return wire.GetRecordResponse(record=await self._read(turn, read))
+
+    async def _list_records(self, request: wire.ListRecordsRequest, turn: ConcurrencySlot) -> Message:
+        return await self._read(turn, partial(list_records, request=request, at=self._writer.clock.now()))
+
+    async def _get_published(self, request: wire.GetPublishedRequest, turn: ConcurrencySlot) -> Message:
+        digest = check_digest(request.request) if request.request else None
+        found = await turn.in_thread(partial(self._published, digest))
+        return wire.GetPublishedResponse(
+            bundle_name=found.bundle_name,
+            bundle=found.bundle,
+            status=found.status,
+            places=found.places,
+            beside=dict(found.beside),
+            undelivered={each.add_on: each.trouble for each in found.undelivered},
+        )
+
+    async def _read_log(self, request: wire.ReadLogRequest, turn: ConcurrencySlot) -> Message:
+        require(0 <= request.wait_seconds <= MAX_WAIT_SECONDS, "message.malformed")
+        origin = request.origin or None
+        if turn.caller.witness is not None:
+            self._writer.hear(turn.caller.witness, origin, request.start)
+        page = await self.pages.read(turn, origin, request.start, request.wait_seconds)
+        return wire.ReadLogResponse(
+            origin=page.origin,
+            start=page.start,
+            entries=page.entries,
+            frontier=page.frontier,
+            checkpoint=page.checkpoint,
+            is_last=page.is_last,
+        )
+
+    async def _cosign(self, request: wire.CosignRequest, turn: ConcurrencySlot) -> Message:
+        require(len(request.note) <= _MAX_NOTE_BYTES, "limit.size")
+        turn.budget.charge(_COSIGN_COST)
+        await turn.wait_for(self._writer.cosign(request.note))
+        return wire.CosignResponse()
+
+    async def _get_attachment(self, request: wire.GetAttachmentRequest, turn: ConcurrencySlot) -> Message:
+        return await self._read(turn, lambda transaction, _: _read_attachments(transaction, request))
+
+    async def _get_policy(self, _: wire.GetPolicyRequest, __: ConcurrencySlot) -> Message:
+        signed = self._state().signed
+        roots = [write_envelope(each) for each in signed.roots]
+        return wire.GetPolicyResponse(roots=roots, policy=write_envelope(signed.policy))
+
+    async def _put_proposal(self, request: wire.PutProposalRequest, turn: ConcurrencySlot) -> Message:
+        sent = await turn.in_thread(partial(read_object, request.proposal, Proposal))
+        await turn.in_writer(self._writer, partial(self._membership.take_proposal, sent, turn.caller))
+        with suppress(QuorumsealError):  # it is kept, and adopted once the writer can
+            await turn.in_writer(self._writer, self._membership.adopt)
+        return wire.PutProposalResponse()
+
+    async def _get_proposals(self, _: wire.GetProposalsRequest, turn: ConcurrencySlot) -> Message:
+        def read() -> Message:
+            self._membership.refresh()
+            pending = self._membership.roll.pending(at=self._writer.clock.now())
+            return wire.GetProposalsResponse(
+                proposals=[canonical_json(each.to_json()) for each in pending.proposals],
+                enrolments=[write_envelope(each) for each in pending.enrolments],
+                invited=pending.invited,
+            )
+
+        return await turn.in_thread(read)
+
+    async def _get_invitation(self, _: wire.GetInvitationRequest, turn: ConcurrencySlot) -> Message:
+        await turn.in_thread(self._membership.refresh)
+        roll = self._membership.roll
+        invitation = roll.papers.vouchers.get(turn.caller.key.id)
+        if invitation is None:
+            raise QuorumsealError("invitation.unknown")
+        check_usable(invitation, roll, at=self._writer.clock.now())
+        return wire.GetInvitationResponse(needs_signing_key=not invitation.is_for_auditor)
+
+    async def _enroll(self, request: wire.EnrollRequest, turn: ConcurrencySlot) -> Message:
+        work = partial(take_enrolment, read_envelope(request.enrolment), self._membership.organisation)
+        await turn.in_writer(self._writer, work)
+        await turn.in_thread(self._membership.refresh)
+        return wire.EnrollResponse()
+
+    async def _call_add_on(self, request: wire.CallAddOnRequest, turn: ConcurrencySlot) -> Message:
+        require(0 <= request.wait_seconds <= MAX_WAIT_SECONDS, "message.malformed")
+        handler = self._find_handler(request.add_on)
+        if handler is None:
+            raise QuorumsealError("add_on.unknown")
+        call = AddOnCall(caller=turn.caller.name, key=turn.caller.key, message=request.message)
+        answer = await turn.in_thread(partial(handler, call))
+        if isinstance(answer, bytes):
+            return wire.CallAddOnResponse(message=answer)
+        del call
+        request.ClearField("message")  # a call that waits has no turn, and must hold no memory
+        coming = asyncio.wrap_future(answer)
+        try:
+            await self.pages.wait_while_serving(turn, coming, request.wait_seconds)
+        finally:
+            answer.cancel()
+        return wire.CallAddOnResponse(message=b"" if answer.cancelled() else await coming)
+
+    def _state(self) -> LogState:
+        head = self._writer.head
+        if head is None:
+            raise QuorumsealError("coordinator.not_founded")
+        return head.state
+
+    async def _read(self, turn: ConcurrencySlot, read: Callable[[Transaction, LogState], _Result]) -> _Result:
+        state = self._state()
+
+        def work() -> _Result:
+            with self._writer.storage.reading(state.size) as transaction:
+                return read(transaction, state)
+
+        return await turn.in_thread(work)
+
+
+def _read_attachments(
+    transaction: Transaction, request: wire.GetAttachmentRequest
+) -> wire.GetAttachmentResponse:
+    """Read one after the other: each may be large."""
+    answer, size = wire.GetAttachmentResponse(), 0
+    for digest in map(check_digest, at_most(MAX_DIGESTS_PER_CALL, request.digests)):
+        if size > _MAX_BATCH_BYTES:
+            answer.deferred.append(digest)
+        elif found := transaction.attachments([digest]).get(digest):
+            size += len(found.data)
+            if size > _MAX_BATCH_BYTES and (answer.attachments or not request.with_large):
+                answer.deferred.append(digest)
+            else:
+                answer.attachments.append(found.data)
+    return answer

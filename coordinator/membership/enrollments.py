@@ -1,0 +1,110 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An enrolment brings keys on the word of an invitation, which it uses up, or of a signer's listed key."""
+
+from datetime import datetime, timedelta
+from typing import Final
+
+from coordinator.membership.members import MemberDirectory, keys_of
+from coordinator.membership.store import INVITATION_LIFETIME, EnrollmentCredential, put, remove
+from coordinator.storage.storage import Transaction
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.frozen import replace
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.key_blocks import standing_votes
+from quorumseal.rules.policy_settings import agent_keys_of
+from quorumseal.rules.proposals import Enrollment
+
+_FORGOTTEN_AFTER: Final = timedelta(days=30)
+"""From its expiry: so long an invitation that is over says why."""
+
+
+def check_usable(invitation: EnrollmentCredential, roll: MemberDirectory, *, at: datetime) -> None:
+    require(not invitation.is_withdrawn, "invitation.withdrawn")
+    require(invitation.envelope is None, "invitation.used")
+    require(invitation.key.id in roll.standing, "invitation.withdrawn")
+    require(invitation.expires is None or at < invitation.expires, "invitation.expired")
+
+
+def enrol(
+    transaction: Transaction,
+    roll: MemberDirectory,
+    envelope: Envelope,
+    enrolment: Enrollment,
+    *,
+    at: datetime,
+) -> None:
+    """Keep an enrolment that all its keys have signed.  The same keys again are harmless."""
+    voucher = roll.papers.vouchers.get(enrolment.voucher.id)
+    if voucher is None or not voucher.is_invitation:
+        voucher = _own_key_as_voucher(enrolment, roll)
+    elif not voucher.is_withdrawn and keys_of(voucher.enrolment) == keys_of(enrolment):
+        return
+    else:
+        check_usable(voucher, roll, at=at)
+    require((enrolment.name, enrolment.voucher) == (voucher.name, voucher.key), "enrolment.voucher")
+    require((enrolment.key is None) == voucher.is_for_auditor, "enrolment.keys")
+    page = enrolment.key.application if enrolment.key and enrolment.key.is_passkey else None
+    require(page == voucher.page, "enrolment.keys")
+    _check_free(enrolment, roll)
+    put(transaction, voucher.key.id, replace(voucher, envelope=envelope, had=roll.listed.get(voucher.name)))
+
+
+def take_sponsored(transaction: Transaction, roll: MemberDirectory, *, at: datetime) -> None:
+    """Keep the invitations that colleagues' blocks have brought: a next policy forgets the blocks."""
+    if roll.state is None:
+        return
+    in_use = set(_owners_of_keys(roll, but=None))
+    for vote in standing_votes(roll.state.votes, roll.blocked, at=at):
+        if (key := vote.invitation) is not None and key.id not in in_use:
+            in_use.add(key.id)
+            expires, had = vote.at + INVITATION_LIFETIME, roll.listed.get(vote.owner)
+            invitation = EnrollmentCredential(
+                name=vote.owner, key=key, expires=expires, sponsor=vote.signer, sponsor_key=vote.key, had=had
+            )
+            put(transaction, key.id, invitation)
+
+
+def tend_vouchers(transaction: Transaction, roll: MemberDirectory, *, at: datetime) -> None:
+    """Write down what has ended, so that no later policy brings it back; and forget the old."""
+    for name, voucher in roll.papers.vouchers.items():
+        if name in roll.standing and voucher.envelope is not None:
+            continue
+        if voucher.expires is None or voucher.expires + _FORGOTTEN_AFTER < at:
+            remove(transaction, EnrollmentCredential, name)
+        elif name not in roll.standing and not voucher.is_over:
+            put(transaction, name, replace(voucher, is_over=True))
+
+
+def _own_key_as_voucher(enrolment: Enrollment, roll: MemberDirectory) -> EnrollmentCredential:
+    """Refuse an agent key: it lies on disk, and approves nothing."""
+    key, state = enrolment.voucher, roll.state
+    signers = () if state is None else (*state.policy.signers, *state.root.signers)
+    if not any(each.name == enrolment.name and key in each.keys for each in signers):
+        raise QuorumsealError("enrolment.voucher")
+    require(key.id not in roll.blocked, "key.blocked", signer=enrolment.name)
+    return EnrollmentCredential(name=enrolment.name, key=key)
+
+
+def _check_free(enrolment: Enrollment, roll: MemberDirectory) -> None:
+    """Refuse a key that is another's, or serves another purpose.  One may keep one's own."""
+    owners = _owners_of_keys(roll, but=enrolment.voucher.id)
+    for key, purpose in ((enrolment.key, "signs"), (enrolment.agent_key, "calls")):
+        if key is not None:
+            require(key.id not in roll.blocked, "key.blocked", signer=enrolment.name)
+            require(owners.get(key.id) in (None, (enrolment.name, purpose)), "key.taken")
+
+
+def _owners_of_keys(roll: MemberDirectory, *, but: str | None) -> dict[str, tuple[str, str]]:
+    """Return name and purpose of each key that is in use, apart from those of one voucher's enrolment."""
+    owners = {name: ("", "invites") for name, each in roll.papers.vouchers.items() if each.is_invitation}
+    for each in roll.enrolments:
+        if each.voucher.id != but:
+            owners |= {} if each.agent_key is None else {each.agent_key.id: (each.name, "calls")}
+            owners |= {} if each.key is None else {each.key.id: (each.name, "signs")}
+    if (state := roll.state) is not None:
+        owners |= {key.id: ("", "serves") for key in state.policy.keys}
+        owners |= {key.id: ("", "is revoked") for key in state.policy.revoked_keys}
+        owners |= {each.key.id: (each.name, "calls") for each in agent_keys_of(state.policy)}
+        for signer in (*state.root.signers, *state.policy.signers):
+            owners |= {key.id: (signer.name, "signs") for key in signer.keys}
+    return owners

@@ -1,0 +1,38 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The two changes that an operator proposes to the root: another key for the log, and a new log."""
+
+import os
+from datetime import UTC, datetime
+
+from coordinator.log.head import load_head
+from coordinator.membership.operations import put_drafted
+from coordinator.server.settings import CoordinatorSettings
+from coordinator.storage.storage import Storage
+from quorumseal.cli.prompts import read_passphrase
+from quorumseal.errors import QuorumsealError
+from quorumseal.governance.bootstrap import draft_log_change
+from quorumseal.kernel.signers import Key
+from quorumseal.keys.sources import create_key_file
+from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+
+
+def make_log_key(settings: CoordinatorSettings) -> str:
+    """Make a key in the folder, and return its name.  No name comes twice: a running coordinator knows it."""
+    name = f"log-{datetime.now(UTC):%Y-%m-%d}-{os.urandom(2).hex()}.key"
+    locked_by = settings.passphrase_file
+    create_key_file(
+        settings.source_of(name), None if locked_by is None else read_passphrase(str(locked_by), "")
+    )
+    if os.geteuid() == 0:  # a service runs as a user of its own, and has to read what root has made
+        folder = settings.folder.path.stat()
+        os.chown(settings.source_of(name), folder.st_uid, folder.st_gid, follow_symlinks=False)
+    return name
+
+
+def propose_log(storage: Storage, key: Key, *, origin: str) -> None:
+    at = cut_to_milliseconds(datetime.now(UTC))
+    with storage.writing() as transaction:
+        if (head := load_head(transaction)) is None:
+            raise QuorumsealError("coordinator.not_founded")
+        proposal = draft_log_change(head.state, transaction, origin=origin, log_key=key, at=at)
+        put_drafted(transaction, proposal, at=at)

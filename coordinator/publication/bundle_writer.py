@@ -1,0 +1,197 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Brings each place of publication up to the writer's head, and tries again until it is there."""
+
+import threading
+import time
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from pathlib import Path
+from typing import Final
+
+from coordinator.log.head import LogHead
+from coordinator.process.threads import Worker
+from coordinator.publication.addon_store import AddOnStore, files_beside
+from coordinator.publication.directory import PublishDirectory
+from coordinator.publication.documents import STATUS_NAME, StatusSigner, write_bundle
+from coordinator.storage.label_cache import LabelCache
+from coordinator.storage.transaction import Transaction
+from coordinator.writer.writer import Writer
+from quorumseal.artifacts.sidecars import write_beside
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.ceremony_state import load_case
+from quorumseal.rules.publication import bundle_name, changes_publication, witnessed_since
+from quorumseal.rules.state import LogState
+from quorumseal.rules.validity import Validity, standing_of
+from quorumseal.wire.transport import PendingDelivery, PublishedRelease
+
+MAX_DELIVERY_WAIT_SECONDS: Final = 2.0
+MAX_NAMED_TROUBLES: Final = 8
+_BOOKMARK_NAME: Final = ".quorumseal-delivered"
+_ENTRIES_PER_READ: Final = 500
+_IDLE_SECONDS: Final = 10.0
+_REST_FACTOR: Final = 4
+"""Python runs one thread at a time: a place takes a fifth of it at most, however long the status is."""
+
+
+class BundleWriter:
+    """Answers callers, and has a thread for each place: one that hangs stops no other."""
+
+    def __init__(self, writer: Writer, folders: Sequence[Path]) -> None:
+        self._writer = writer
+        self._statuses, self.shelf = StatusSigner(writer), AddOnStore(writer)
+        self._deliveries = [
+            DirectorySync(writer, self._statuses, PublishDirectory(path.absolute())) for path in folders
+        ]
+
+    def start(self) -> None:
+        for delivery in self._deliveries:
+            self._writer.watch(delivery.wake)
+            delivery.worker.start()
+
+    def close(self) -> None:
+        for delivery in self._deliveries:
+            delivery.worker.close(seconds=MAX_DELIVERY_WAIT_SECONDS)
+
+    def obstacles(self) -> list[UserFacingError]:
+        of_add_ons = list(self.shelf.troubles.values())[:MAX_NAMED_TROUBLES]
+        return [*filter(None, (delivery.obstacle for delivery in self._deliveries)), *of_add_ons]
+
+    def put_beside(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
+        self.shelf.put_files(add_on, release, files)
+        for delivery in self._deliveries:
+            delivery.bring_beside(release)
+
+    def has_published(self, request: str) -> bool:
+        with suppress(QuorumsealError):
+            return len(self.get_published(request).places) == len(self._deliveries)
+        return False
+
+    def get_published(self, request: str | None) -> PublishedRelease:
+        """Return the bundle of a witnessed ceremony with the status file; for None, the status file alone."""
+        head, status = self._statuses.find_status()
+        if head is None or status is None:
+            raise QuorumsealError("status.missing")
+        name, bundle, beside, undelivered = "", b"", dict[str, bytes](), tuple[PendingDelivery, ...]()
+        if request is not None:
+            with self._writer.storage.reading(head.state.size) as transaction:
+                case = load_case(transaction, request)
+                name, bundle = bundle_name(case), write_bundle(case, transaction)
+                stands = case.request.action.releases and (
+                    standing_of(case, head.state, transaction, at=self._writer.clock.now()).condition
+                    is Validity.GOOD
+                )
+            if stands:
+                undelivered = self.shelf.find_undelivered(case)  # first: what it calls delivered is there
+                beside = self.shelf.find_files(case)
+        end = time.monotonic() + MAX_DELIVERY_WAIT_SECONDS
+        places = (each.find_place(head, name, bundle, until=end) for each in self._deliveries)
+        return PublishedRelease(
+            bundle_name=name,
+            bundle=bundle,
+            status=status,
+            places=tuple(filter(None, places)),
+            beside=tuple(beside.items()),
+            undelivered=undelivered,
+        )
+
+
+class DirectorySync:
+    """Keeps one folder up to date.
+
+    The folder itself has the bookmark that says how far it is.  So one that is new, emptied, or on a
+    standby's own disk is filled from the beginning.
+    """
+
+    def __init__(self, writer: Writer, statuses: StatusSigner, folder: PublishDirectory) -> None:
+        self._writer, self._statuses, self._folder = writer, statuses, folder
+        self.worker = Worker(f"publisher to {folder.path}", self._work)
+        self.obstacle: UserFacingError | None = None
+        self._state: LogState | None = None
+        self._reached = 0
+        self._moved, self._writing_beside = threading.Condition(), threading.Lock()
+
+    def wake(self, head: LogHead) -> None:
+        """Only for news: a needless round, and the rest after it, would delay the next bundle."""
+        before, self._state = self._state, head.state
+        if before is None or changes_publication(before, head.state):
+            self.worker.wake()
+
+    def find_place(self, head: LogHead, name: str, bundle: bytes, *, until: float) -> str | None:
+        """Return the path of a bundle, or of the status, if it is there by then."""
+        if self._reached < head.state.size:
+            self.worker.wake()
+        with self._moved:
+            self._moved.wait_for(
+                lambda: self._reached >= head.state.size or self.obstacle, until - time.monotonic()
+            )
+        with suppress(UserFacingError):
+            if self._reached >= head.state.size and (not name or self._folder.has(name, bundle)):
+                return str(self._folder.path / (name or STATUS_NAME))
+        return None
+
+    def bring_beside(self, release: str) -> None:
+        """Make the add-ons' folders of a release what the database has."""
+        with self._writing_beside:
+            with self._writer.storage.reading() as transaction:
+                files = files_beside(transaction, release)
+            write_beside(str(self._folder.path), release, files.items())
+
+    def _work(self) -> float:
+        if not self._writer.is_serving:
+            self.obstacle = None  # A standby does not try again, so it would report an old failure forever.
+            return 1.0
+        if self._writer.find_reason_not_to_sign():
+            return 1.0
+        began = time.thread_time()
+        try:
+            reached, obstacle = self._deliver(), None
+        except UserFacingError as refusal:
+            reached, obstacle = self._reached, refusal
+        is_new = obstacle is not None and self.obstacle is None
+        with self._moved:
+            self._reached, self.obstacle = reached, obstacle
+            self._moved.notify_all()
+        self.worker.rest(_REST_FACTOR * (time.thread_time() - began))
+        if obstacle is not None and is_new:
+            raise obstacle  # for the running log, once
+        return _IDLE_SECONDS if obstacle is None else 1.0
+
+    def _deliver(self) -> int:
+        head, status = self._statuses.find_status()
+        if head is None:
+            return 0
+        # The status first: beside an older one, verifiers would refuse a new bundle.
+        if status is not None and not self._folder.has(STATUS_NAME, status):
+            self._folder.replace(STATUS_NAME, status)
+        position = self._read_bookmark(head.state.size)
+        while position < head.state.size and not self.worker.is_stopping:
+            end = min(head.state.size, position + _ENTRIES_PER_READ)
+            with self._writer.storage.reading(end) as transaction:
+                transaction.cache = LabelCache()  # each bundle asks for its policy several times
+                cases = witnessed_since(transaction, position)
+                bundles = [(bundle_name(case), write_bundle(case, transaction)) for case in cases]
+                bookmark = _bookmark_at(transaction, end)
+            for name, bundle in bundles:
+                self._folder.add(name, bundle)
+            for case in cases:
+                self.bring_beside(case.release)
+            if bundles or end < head.state.size:
+                self._folder.replace(_BOOKMARK_NAME, bookmark)
+            position = end
+        return position
+
+    def _read_bookmark(self, size: int) -> int:
+        """It names the entry before it, so one of another history counts for nothing."""
+        found = self._folder.find(_BOOKMARK_NAME, 200) or b""
+        number = found.partition(b" ")[0]
+        position = int(number) if number.isdigit() else 0
+        if not 0 < position <= size:
+            return 0
+        with self._writer.storage.reading(size) as transaction:
+            return position if found == _bookmark_at(transaction, position) else 0
+
+
+def _bookmark_at(transaction: Transaction, position: int) -> bytes:
+    leaf = transaction.read_nodes([position - 1])[position - 1]
+    return f"{position} {digest_of(leaf)}\n".encode()

@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the coordinator offers to the services of add-ons."""
+
+import threading
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from datetime import datetime, timedelta
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from coordinator.grpc_api.statements import take_statement
+from coordinator.log.head import LogHead, load_head
+from coordinator.membership.enrollments import check_usable
+from coordinator.membership.members import MemberDirectory
+from coordinator.membership.membership import take_enrolment
+from coordinator.membership.store import load_papers
+from coordinator.process.limits import Limits
+from coordinator.publication.bundle_writer import BundleWriter
+from coordinator.writer.writer import Writer
+from quorumseal.addon_api.rpc import CallHandler, JobAdmission
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.entries import read_entry
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.log_store import LogHistory, StoredEntry
+from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.state import LogState
+
+_ENTRIES_AT_ONCE: Final = 100
+
+
+class CoordinatorHost:
+    """An ``OutletHost`` for several services, each in a thread of its own."""
+
+    def __init__(self, writer: Writer, publisher: BundleWriter, settings_file: Path) -> None:
+        self.settings_file, self._writer, self._shelf = settings_file, writer, publisher.shelf
+        self._grown, self._seen = threading.Condition(), threading.local()
+        self.published, self.has_published = publisher.get_published, publisher.has_published
+        self.recall, self.remember = publisher.shelf.recall, publisher.shelf.remember
+        self.put_beside = publisher.put_beside
+        self.handlers: dict[str, CallHandler] = {}
+        self.job_admission: JobAdmission | None = None
+        writer.watch(self._wake)
+
+    @property
+    def is_serving(self) -> bool:
+        return self._writer.is_serving
+
+    def now(self) -> datetime:
+        return self._writer.clock.now()
+
+    @contextmanager
+    def log(self, *, wait_seconds: float = 0) -> Iterator[tuple[LogState, LogHistory]]:
+        seen: int = getattr(self._seen, "size", 0)
+        with self._grown:
+            self._grown.wait_for(lambda: self._size() > seen, wait_seconds)
+        with self._writer.storage.reading() as transaction:
+            if (head := load_head(transaction)) is None:
+                raise QuorumsealError("coordinator.not_founded")
+            self._seen.size = head.state.size
+            outer, self._seen.reading = getattr(self._seen, "reading", None), transaction
+            try:
+                yield head.state, transaction
+            finally:
+                self._seen.reading = outer
+
+    def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        """Threads that each held one connection and waited for another could take all that there are."""
+        if (reading := getattr(self._seen, "reading", None)) is not None:
+            return dict(reading.attachments(digests))
+        with self._writer.storage.reading() as transaction:
+            return transaction.attachments(digests)
+
+    def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
+        by_digest = {each.digest: each for each in attachments}
+        self._writer.run(
+            partial(take_statement, envelope, by_digest, Limits().attached_bytes_per_day)
+        ).result()
+
+    def check_invitation(self, key_id: str) -> None:
+        with self._writer.storage.reading() as transaction:
+            papers, head = load_papers(transaction), self._writer.head
+        invitation = papers.vouchers.get(key_id)
+        if invitation is None or invitation.page is None:
+            raise QuorumsealError("enrolment.voucher")
+        check_usable(invitation, MemberDirectory(papers, None if head is None else head.state), at=self.now())
+
+    def enrol(self, envelope: Envelope) -> None:
+        self._writer.run(partial(take_enrolment, envelope, self._writer.storage.organisation)).result()
+
+    def entries(self, start: int, *, wait_seconds: float) -> Sequence[StoredEntry]:
+        with self._grown:
+            if not self._grown.wait_for(
+                lambda: self._writer.is_serving and self._size() > start, wait_seconds
+            ):
+                return ()
+        with self._writer.storage.reading() as transaction:
+            found = transaction.read_entries(start, start + _ENTRIES_AT_ONCE, max_bytes=MAX_DOCUMENT_BYTES)
+        return [
+            StoredEntry(position=start + index, entry=read_entry(data)) for index, data in enumerate(found)
+        ]
+
+    def renew_status(self, max_age: timedelta) -> None:
+        self._writer.run(lambda batch: batch.step.renew_status(max_age)).result()
+
+    def proposals(self) -> Sequence[Proposal]:
+        with self._writer.storage.reading() as transaction:
+            return [each.proposal for each in load_papers(transaction).proposals.values()]
+
+    def answer_calls(self, add_on: str, handler: CallHandler) -> None:
+        self.handlers[add_on] = handler
+
+    def admit_jobs(self, admit: JobAdmission) -> None:
+        self.job_admission = admit
+
+    def expect(self, add_on: str) -> None:
+        with self._grown:
+            self._shelf.expected |= {add_on}
+
+    def report(self, add_on: str, about: str, trouble: UserFacingError | None) -> bool:
+        before = self._shelf.troubles.get((add_on, about))
+        if trouble is None:
+            self._shelf.troubles.pop((add_on, about), None)
+        else:
+            self._shelf.troubles[add_on, about] = trouble
+        return str(before) != str(trouble)
+
+    def _size(self) -> int:
+        head = self._writer.head
+        return 0 if head is None else head.state.size
+
+    def _wake(self, _: LogHead) -> None:
+        with self._grown:
+            self._grown.notify_all()

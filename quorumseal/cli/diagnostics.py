@@ -1,0 +1,34 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What ``doctor`` finds in an agent's home or a coordinator's folder."""
+
+from quorumseal.cli.error_messages import explain_to_member
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import Frozen
+from quorumseal.record.severity import Severity
+
+
+class DiagnosticResult(Frozen):
+    """One thing that was tried, in words that are safe to show."""
+
+    mark: Severity
+    says: str
+    """A sentence without its full stop."""
+    next_step: str = ""
+    command: str = ""
+
+
+def fine(says: str) -> DiagnosticResult:
+    return DiagnosticResult(mark=Severity.FACT, says=says)
+
+
+def warning(says: str, next_step: str, command: str = "") -> DiagnosticResult:
+    return DiagnosticResult(mark=Severity.WARNING, says=says, next_step=next_step, command=command)
+
+
+def wrong(says: str, next_step: str, command: str = "") -> DiagnosticResult:
+    return DiagnosticResult(mark=Severity.ALARM, says=says, next_step=next_step, command=command)
+
+
+def refused(refusal: QuorumsealError) -> DiagnosticResult:
+    explained = explain_to_member(refusal)
+    return wrong(explained.reason, explained.next_step, explained.command)

@@ -1,0 +1,92 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The first ``policy.toml`` of a team, and the proposals that a coordinator drafts."""
+
+from collections.abc import Mapping, Sequence, Set
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.frozen import replace
+from quorumseal.governance.defaults import suggest_plan
+from quorumseal.governance.drafts import DraftBase, Keyring, draft, usual_expiry
+from quorumseal.governance.policy_config import PolicyConfig
+from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.satisfiability import check_plan
+from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.signers import Key
+from quorumseal.proofs.strict_json.values import check_log_origin, check_name
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.notes import require_readable
+from quorumseal.rules.policies import read_root
+from quorumseal.rules.proposals import Enrollment, Proposal
+from quorumseal.rules.state import LogState, outcomes_of
+
+MIN_LIFE_LEFT: Final = timedelta(days=7)
+"""A draft renews a policy that could end before it is signed: no expired one is adopted."""
+
+
+def suggest_policy_file(
+    organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], *, drill: bool = False
+) -> str:
+    """Return a ``policy.toml`` with the defaults for these people."""
+    for name in (organisation, *products, *roles_of, *(role for each in roles_of.values() for role in each)):
+        check_name(name)
+    return write_plan(suggest_plan(organisation, products, roles_of, drill=drill))
+
+
+def read_founders(policy_file: str) -> tuple[str, tuple[str, ...]]:
+    """Return the organisation and whom to invite; refuse a file with which nobody could work."""
+    plan = _read_first_plan(policy_file)
+    for name in plan.roles_of:
+        check_log_origin(f"{plan.organisation}/{name}")  # that of a witness
+    return plan.organisation, tuple(name for name in plan.roles_of if name not in plan.without_keys)
+
+
+def draft_founding(
+    policy_file: str, enrolments: Sequence[Enrollment], *, origin: str, log_key: Key, at: datetime
+) -> Proposal:
+    """Draft the first root and policy.  Of two enrolments under one name, the later one counts."""
+    keyring = Keyring(
+        signing={each.name: (each.key,) for each in enrolments if each.key is not None},
+        agents={each.name: each.agent_key for each in enrolments if each.key and each.agent_key},
+        origin=origin,
+        log_key=log_key,
+    )
+    return draft(_read_first_plan(policy_file), keyring, DraftBase(), at=at)
+
+
+def draft_log_change(
+    state: LogState, history: LogHistory, *, origin: str, log_key: Key, at: datetime
+) -> Proposal:
+    """Draft the present policy with another key for the log; with another origin, it starts a new log."""
+    policy = state.policy
+    drafted = replace(
+        policy,
+        history=policy.lineage,
+        seen=state.ledger.head,
+        expires=policy.expires if at + MIN_LIFE_LEFT < policy.expires else usual_expiry(at),
+        log=replace(policy.log, origin=origin, key=log_key),
+        notes=replace(require_readable(state.terms), at_once=None, unblocks=None).to_json(),
+    )
+    inherited = () if origin == policy.log.origin else outcomes_of(state, history)
+    return Proposal(policy_payload=write_payload(drafted), inherited=inherited)
+
+
+def rehearse_founding(plan: PolicyConfig, *, at: datetime) -> tuple[Root, Policy]:
+    """Return what a plan would found, with stand-ins for the keys."""
+    check_plan(plan, is_founding=True)
+    keyring = Keyring(
+        signing={name: (Key(scheme="none", public=name),) for name in plan.roles_of},
+        agents={name: Key(scheme="none", public=f"agent of {name}") for name in plan.roles_of},
+        origin=plan.organisation,
+        log_key=Key(scheme="none", public=""),
+    )
+    proposal = draft(plan, keyring, DraftBase(), at=at)
+    return read_root(proposal.root_payload or b""), proposal.policy
+
+
+def _read_first_plan(policy_file: str) -> PolicyConfig:
+    plan = read_plan(policy_file)
+    check_plan(plan, is_founding=True)
+    return plan

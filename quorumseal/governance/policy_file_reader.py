@@ -1,0 +1,240 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Read ``policy.toml``.  The comments that ``commented_file`` writes are its reference."""
+
+import re
+import tomllib
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
+from datetime import UTC, date, datetime, time, timedelta
+from typing import Final, TypeVar
+
+from quorumseal.errors import FormatError, InvalidKeyError
+from quorumseal.frozen import replace
+from quorumseal.governance.defaults import TEMPORARY_TIME, suggest_root_threshold
+from quorumseal.governance.errors import mistake
+from quorumseal.governance.policy_config import EVERYONE, PolicyConfig
+from quorumseal.kernel.policy import MAX_TEMPORARY_TIME, MAX_WITNESS_THRESHOLD, Action, ReleaseKey, Rule
+from quorumseal.kernel.quorum import MAX_ROLES_PER_QUORUM, MAX_THRESHOLD, RoleRequirement, count_seats
+from quorumseal.kernel.signers import Key
+from quorumseal.proofs.signatures.encodings import decode_base64
+from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.proofs.strict_json.document import JsonValue
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.objects import text_format
+from quorumseal.proofs.strict_json.values import check_name, cut_to_milliseconds
+from quorumseal.rules.calendar import BusinessCalendar, read_span
+from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal.terminal.untrusted_text import visible
+
+MAX_POLICY_FILE_BYTES: Final = 1 << 20
+_TOP: Final = "document"
+_Read = TypeVar("_Read")
+
+
+def read_plan(policy_file: str) -> PolicyConfig:
+    """Return what the file says.  Whether a team could work by it is another question."""
+    try:
+        fields = FieldReader(_with_dates_as_text(tomllib.loads(policy_file)), _TOP)
+    except (ValueError, RecursionError) as error:
+        raise mistake(f"The policy is not TOML: {visible(str(error))}") from None
+    try:
+        plan = _read_whole(fields)
+        fields.require_all_read()
+    except FormatError as error:
+        raise mistake(f"The policy has a mistake: {_as_people_count(str(error.facts['detail']))}") from None
+    return plan
+
+
+def _read_whole(fields: FieldReader) -> PolicyConfig:
+    organisation = _parse(fields, "organisation", check_name)
+    people, machines = _read_roles(fields.object("people")), _read_roles(_table(fields, "machines"))
+    without_keys = _names(fields, "without_keys")
+    rules = tuple(map(_read_rule, fields.objects("rule")))
+    root, witnesses = _table(fields, "root"), _table(fields, "witnesses")
+    members = _names(root, "members", people.keys() - without_keys)
+    usual = suggest_root_threshold({name: people.get(name, frozenset()) for name in members}, rules)
+    return PolicyConfig(
+        organisation=organisation,
+        people=people,
+        machines=machines,
+        without_keys=without_keys,
+        root=members,
+        root_threshold=_threshold(root, usual, MAX_THRESHOLD),
+        witnesses=_names(witnesses, "members") if "members" in witnesses else None,
+        witness_threshold=_threshold(witnesses, 1, MAX_WITNESS_THRESHOLD),
+        rules=rules,
+        release_keys=tuple(map(_read_release_key, fields.objects("release_key")))
+        if "release_key" in fields
+        else (),
+        terms=replace(_read_terms(fields), drill="drill" in fields and fields.flag("drill")),
+        expires=_parse(fields, "expires", _read_expiry) if "expires" in fields else None,
+    )
+
+
+def _read_roles(table: FieldReader) -> dict[str, frozenset[str]]:
+    return {name: _names(table, name) - {EVERYONE} for name in sorted(_keys(table))}
+
+
+def _read_rule(fields: FieldReader) -> Rule:
+    action = fields.choice("action", Action)
+    quorum = fields.object("quorum")
+    checks = _table(fields, "checks")
+    needs = tuple(
+        RoleRequirement(
+            role=role,
+            threshold=quorum.integer(role, at_least=1, at_most=MAX_THRESHOLD),
+            checks=_names(checks, role),
+        )
+        for role in _keys(quorum)
+    )
+    if not 1 <= len(needs) <= MAX_ROLES_PER_QUORUM:
+        raise FormatError(f"{quorum.where} must name 1 to {MAX_ROLES_PER_QUORUM} roles")
+    for role in checks.names():
+        if role not in quorum:
+            raise FormatError(f"{checks.path(role)}: this role is not in the quorum")
+    rule = Rule(
+        action=action,
+        products=_names(fields, "products"),
+        requesters=_names(fields, "requesters", {EVERYONE}),
+        requester_counts="requester_counts" in fields and fields.flag("requester_counts"),
+        quorum=needs,
+        veto=_names(fields, "veto"),
+        waivable=_names(fields, "waivable"),
+        lasts=_read_lasts(fields, action),
+    )
+    if not rule.products:
+        raise FormatError(f"{fields.path('products')} must name a product")
+    if (action.is_temporary or rule.requester_counts) and count_seats(needs) == 1:
+        raise FormatError(f"{quorum.where} must have two seats, or one person could {action} alone")
+    return rule
+
+
+def _read_release_key(fields: FieldReader) -> ReleaseKey:
+    listed = ReleaseKey(key=_parse(fields, "key", _read_ssh_line), products=_names(fields, "products"))
+    if not listed.products:
+        raise FormatError(f"{fields.path('products')} must name a product")
+    return listed
+
+
+def _read_ssh_line(line: str) -> Key:
+    with suppress(IndexError, ValueError, InvalidKeyError):
+        if (key := PublicKey.from_ssh(decode_base64(line.split()[1]))).is_plain:
+            return Key.of(key)
+    raise FormatError("write an Ed25519 or P-256 key as ssh-add -L shows it")
+
+
+def _read_lasts(fields: FieldReader, action: Action) -> timedelta | None:
+    if "lasts" not in fields:
+        return TEMPORARY_TIME if action.is_temporary else None
+    if not action.is_temporary:
+        raise FormatError(f"{fields.path('lasts')}: only break-glass and hold end by themselves")
+    lasts = _parse(fields, "lasts", _read_duration)
+    if not timedelta(0) < lasts <= MAX_TEMPORARY_TIME:
+        raise fields.invalid_field("lasts", f"at most {MAX_TEMPORARY_TIME.days}d")
+    return lasts
+
+
+def _read_terms(whole: FieldReader) -> PolicySettings:
+    """Spell them as they are signed, so that their own reader judges them."""
+    fields, signed = _table(whole, "terms"), PolicySettings().to_json()
+    for name in ("deadline", "max_extensions", "turns", "break_glass_per_quarter"):
+        if name in fields:
+            signed[name] = fields.value(name)
+    for name in ("veto_window", "report_within"):
+        if name in fields:
+            signed[f"{name}_seconds"] = int(_parse(fields, name, _read_duration).total_seconds())
+    sources = _table(whole, "sources")
+    if products := sorted(_keys(sources)):
+        signed["sources"] = [{"product": each, "repository": sources.text(each)} for each in products]
+    if jobs := _read_jobs(_table(whole, "jobs")):
+        signed["jobs"] = jobs
+    if accounts := _read_accounts(_table(whole, "accounts")):
+        signed["accounts"] = accounts
+    calendar = _table(whole, "calendar")
+    given = {name: calendar.value(name) for name in calendar.names()}
+    calendar = FieldReader({**BusinessCalendar().to_json(), **given}, calendar.where)
+    terms = replace(
+        PolicySettings.read(FieldReader(signed, fields.where)), calendar=BusinessCalendar.read(calendar)
+    )
+    calendar.require_all_read()
+    return terms
+
+
+def _read_jobs(table: FieldReader) -> list[JsonValue]:
+    jobs = {product: table.object(product) for product in sorted(_keys(table))}
+    names = "machine", "forge", "issuer", "repository", "repository_id", "workflow"
+    return [{"product": product, **{name: job.text(name) for name in names}} for product, job in jobs.items()]
+
+
+def _read_accounts(table: FieldReader) -> list[JsonValue]:
+    hosts = {host: table.object(host) for host in sorted(table.names())}
+    return [
+        {"host": host, "name": name, "number": people.text(name)}
+        for host, people in hosts.items()
+        for name in sorted(_keys(people))
+    ]
+
+
+def _read_duration(text: str) -> timedelta:
+    span = read_span(text)
+    if not isinstance(span, timedelta):
+        raise FormatError("this runs by the clock, so write it like 10m, 12h or 3d")
+    return span
+
+
+def _read_expiry(text: str) -> datetime:
+    if not re.fullmatch(r"2\d{3}-\d\d-\d\dT.*[+-]\d\d:\d\d", text):
+        raise FormatError("write a date like 2027-12-31, without quotes")
+    try:
+        return cut_to_milliseconds(datetime.fromisoformat(text))
+    except ValueError:
+        raise FormatError("there is no such date") from None
+
+
+def _table(fields: FieldReader, name: str) -> FieldReader:
+    return fields.object(name) if name in fields else FieldReader({}, fields.path(name))
+
+
+def _threshold(table: FieldReader, usual: int, most: int) -> int:
+    return table.integer("threshold", at_least=1, at_most=most) if "threshold" in table else usual
+
+
+def _keys(table: FieldReader) -> list[str]:
+    return [_parse(FieldReader({name: name}, table.where), name, check_name) for name in table.names()]
+
+
+def _names(fields: FieldReader, name: str, usual: Iterable[str] = ()) -> frozenset[str]:
+    if name not in fields:
+        return frozenset(usual)
+    return frozenset(
+        _parse(FieldReader({name: each}, fields.where), name, check_name) for each in fields.texts(name)
+    )
+
+
+def _parse(fields: FieldReader, name: str, parse: Callable[[str], _Read]) -> _Read:
+    parsed: _Read = text_format(parse).read(fields, name)
+    return parsed
+
+
+def _with_dates_as_text(value: object, key: str = "") -> JsonValue:
+    """TOML has dates, times and fractions, which JSON's reader does not know."""
+    match value:
+        case Mapping():
+            return {name: _with_dates_as_text(each, name) for name, each in value.items()}
+        case list():
+            return [_with_dates_as_text(each) for each in value]
+        case int() if value.bit_length() > 64:  # Python reads any in hex, but cannot print them
+            raise ValueError("a number has more than 64 bits")
+        case bool() | int() | str():
+            return value
+        case datetime():
+            return value.isoformat()
+        case date() if key == "expires":
+            return datetime.combine(value, time(), UTC).isoformat()
+    return str(value)
+
+
+def _as_people_count(detail: str) -> str:
+    """Turn ``document.rule[0].quorum`` into ``rule 1, quorum``."""
+    place = detail.removeprefix(_TOP).removeprefix(".")
+    return visible(re.sub(r"^rule\[(\d+)\]\.?", lambda found: f"rule {int(found[1]) + 1}, ", place))

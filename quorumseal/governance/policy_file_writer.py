@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Write ``policy.toml``, with the comments that are its reference."""
+
+import json
+from collections.abc import Iterable, Iterator, Mapping, Set
+from datetime import datetime, time
+from itertools import groupby
+from typing import Final
+
+from quorumseal.frozen import instant_text
+from quorumseal.governance.policy_config import PolicyConfig
+from quorumseal.kernel.policy import ReleaseKey, Rule
+from quorumseal.kernel.signers import load_key
+from quorumseal.rules.calendar import write_span
+from quorumseal.rules.policy_settings import PolicySettings
+
+_FILE: Final = """\
+# Who may release what.  People's keys are not here: they come by `join`.
+organisation = {organisation}
+# Nothing is released after this day.  Left out, it is a year from now.
+{expires}
+# People who do not join; a machine can still ask in their name.
+without_keys = {without_keys}
+{drill}
+# Each person's roles.  All people also have the role "everyone".
+[people]
+{people}
+# A machine asks in a person's name, or else it approves: ci = ["builders"]
+[machines]
+{machines}
+# So many of these people can change everything in this file.
+[root]
+members = {root}
+threshold = {root_threshold}
+
+# So many agents must have checked the log before anything is published.
+# Without members, the agent of every person is a witness.
+[witnesses]
+{witnesses}
+threshold = {witness_threshold}
+
+# One rule for each action and product.
+#   action            release, revoke; or for a while break-glass, hold
+#   quorum            so many of each role approve; nobody fills two seats
+#   requesters        the roles that may ask; left out, everyone
+#   requester_counts  whether whoever asks may also approve; left out, false
+#   veto              the roles in which one rejection ends a request
+#   checks            what approvers must state: {{ security = ["scan"] }}
+#   waivable          the checks that a request may waive
+#   lasts             of a break-glass or hold; at most "14d"
+{rules}
+# A release key signs approved releases of its products for gpg, cosign and
+# others.  `quorumseal release-key create` makes one, and writes its lines.
+{release_keys}
+# What the coordinator enforces.  Times are like "10m", "12h" and "3d";
+# a deadline may also be in business days or hours, like "3bd" and "8bh".
+[terms]
+deadline = {deadline}
+max_extensions = {terms.max_extensions}
+# Roles that are invited one after another.
+turns = {turns}
+# A break-glass waits so long for a veto, and then needs a report.
+veto_window = {veto_window}
+report_within = {report_within}
+break_glass_per_quarter = {terms.break_glass_per_quarter}
+
+# Where provenance must say that a product was built from:
+# widget = "github.com/acme/widget"
+[sources]
+{sources}
+# A pipeline's job may ask for a release by its forge's token, when somebody
+# pushes the tag vVERSION.  The coordinator has the key of its machine.
+# [jobs.widget]
+# machine = "pipelines"
+# forge = "github"
+# issuer = "https://token.actions.githubusercontent.com"
+# repository = "github.com/acme/widget"
+# repository_id = "456789"
+# workflow = ".github/workflows/release.yml"
+# Who may push it, by the numbers of their accounts:
+# [accounts."github.com"]
+# alice = "583231"
+{jobs}
+# Business time.  A zone is like "Europe/Berlin", a holiday like "2027-01-01".
+[calendar]
+{calendar}"""
+
+
+def write_plan(plan: PolicyConfig) -> str:
+    terms = plan.terms
+    return _FILE.format(
+        organisation=_toml(plan.organisation),
+        expires=_expires(plan.expires),
+        without_keys=_toml(plan.without_keys),
+        drill="# One person has all the keys, so verify refuses its releases.\ndrill = true\n"
+        if terms.drill
+        else "",
+        people=_lines(sorted(plan.people.items())),
+        machines=_lines(sorted(plan.machines.items())),
+        root=_toml(plan.root),
+        root_threshold=plan.root_threshold,
+        witnesses='# members = ["alice"]' if plan.witnesses is None else f"members = {_toml(plan.witnesses)}",
+        witness_threshold=plan.witness_threshold,
+        rules="".join(f"\n[[rule]]\n{_lines(_rule_fields(rule))}" for rule in plan.rules),
+        release_keys="".join(map(write_release_key, plan.release_keys)),
+        terms=terms,
+        deadline=_toml(write_span(terms.deadline)),
+        turns=_toml(terms.turns),
+        veto_window=_toml(write_span(terms.veto_window)),
+        report_within=_toml(write_span(terms.report_within)),
+        sources=_lines((each.product, each.repository) for each in terms.sources or ()),
+        jobs="".join(_job_tables(terms)),
+        calendar=_lines(terms.calendar.to_json().items()),
+    )
+
+
+def write_release_key(listed: ReleaseKey) -> str:
+    key = load_key(listed.key)
+    fields = ("key", key.ssh_line if key and key.is_plain else "unusable"), ("products", listed.products)
+    return f"[[release_key]]\n{_lines(fields)}"
+
+
+def _job_tables(terms: PolicySettings) -> Iterator[str]:
+    for job in terms.jobs or ():
+        yield f"[jobs.{_key(job.product)}]\n"
+        yield _lines(each for each in job.to_json().items() if each[0] != "product")
+    for host, accounts in groupby(terms.accounts or (), key=lambda each: each.host):
+        yield f"[accounts.{_toml(host)}]\n{_lines((each.name, each.number) for each in accounts)}"
+
+
+def _expires(at: datetime | None) -> str:
+    if at is None:
+        return "# expires = 2030-12-31"
+    return f"expires = {at.date() if at.time() == time() else instant_text(at)}"
+
+
+def _rule_fields(rule: Rule) -> Iterator[tuple[str, object]]:
+    yield "action", str(rule.action)
+    yield "products", rule.products
+    yield "quorum", {need.role: need.threshold for need in rule.quorum}
+    yield "requesters", rule.requesters
+    yield "requester_counts", rule.requester_counts
+    yield "veto", rule.veto
+    if checks := {need.role: need.checks for need in rule.quorum if need.checks}:
+        yield "checks", checks
+    if rule.waivable:
+        yield "waivable", rule.waivable
+    if rule.lasts is not None:
+        yield "lasts", write_span(rule.lasts)
+
+
+def _lines(pairs: Iterable[tuple[str, object]]) -> str:
+    return "".join(f"{_pair(name, value)}\n" for name, value in pairs)
+
+
+def _pair(name: str, value: object) -> str:
+    return f"{_key(name)} = {_toml(value)}"
+
+
+def _key(name: str) -> str:
+    """A dot in a bare key would begin a table."""
+    return _toml(name) if "." in name else name
+
+
+def _toml(value: object) -> str:
+    if isinstance(value, Mapping):
+        return "{ " + ", ".join(_pair(name, each) for name, each in value.items()) + " }"
+    return json.dumps(sorted(value) if isinstance(value, Set) else value)

@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a signer's own machine checks of a proposal, before any screen shows it.
+
+One rule leaves nothing to hide: a proposal is, byte for byte, what its own ``policy.toml`` and keys would be
+drafted as.  So no unknown note, second agent, or key that only the root lists can be in it.
+"""
+
+from collections.abc import Set
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.frozen import replace
+from quorumseal.governance.bootstrap import draft_log_change
+from quorumseal.governance.drafts import DraftBase, Keyring, draft, keyring_of
+from quorumseal.governance.errors import unsafe
+from quorumseal.governance.formatting import expiry_text, fingerprint
+from quorumseal.governance.key_share_holders import check_holders
+from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_context import PolicyContext
+from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.review import sponsors_of
+from quorumseal.governance.satisfiability import check_plan
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.signers import Key, load_key
+from quorumseal.rules.log_store import MemoryStore
+from quorumseal.rules.policy_settings import agent_keys_of, is_drill, unblocks_of
+from quorumseal.rules.proposals import Proposal, check_follows
+from quorumseal.terminal.times import time_text
+from quorumseal.terminal.untrusted_text import as_word
+
+MAX_POLICY_LIFE: Final = timedelta(days=2 * 366)
+
+
+def check_founding(
+    proposal: Proposal, organisation: str, name: str, own: tuple[Key, ...], *, at: datetime
+) -> Root:
+    """Return the first root, if everybody has one key and one agent, and this founder has their own two."""
+    root, policy = proposal.root, proposal.policy
+    if root is None or root.organisation != organisation:
+        raise unsafe(f"What the coordinator proposes does not found {organisation}")
+    check_follows(proposal, None, MemoryStore())
+    keyring = replace(keyring_of(policy), revoked=(), holders=None)
+    _check_drafted(proposal, root, keyring, DraftBase(), at=at)
+    if keyring.keys_of(name) != own:
+        raise unsafe(f"The founding does not list the keys of this home, and no others, for {name}")
+    for each in policy.signers:
+        if each.keys and (len(each.keys) > 1 or each.keys[0].is_passkey or each.name not in keyring.agents):
+            raise unsafe(f"The founding lists keys for {each.name} that no join makes")
+    check_expiry(policy, at)
+    return root
+
+
+def check_change(proposal: Proposal, memory: PolicyContext, *, at: datetime) -> None:
+    """Refuse what no later rule could catch: the specification's "What signers must check"."""
+    state, policy = memory.state, proposal.policy
+    check_follows(proposal, state, memory.history)
+    is_new_log = policy.log.origin != state.policy.log.origin
+    if is_new_log and proposal.inherited != memory.outcomes:
+        reason = (
+            "The new log would not take over exactly the releases and revocations that this machine knows"
+        )
+        raise unsafe(
+            reason, "Have the operator restore it from the newest copy. Yours:", "fetch --log log.parcel"
+        )
+    past = DraftBase(
+        root=state.root, history=state.policy.lineage, seen=policy.seen, inherited=proposal.inherited
+    )
+    _check_drafted(proposal, proposal.root or state.root, keyring_of(policy), past, at=at)
+    good_until = {each.id: memory.heads.index(each.good_until) for each in policy.revoked_keys}
+    if len(good_until) < len(policy.revoked_keys):
+        raise unsafe("The proposal revokes one key twice")
+    for each in state.policy.revoked_keys:
+        if good_until.get(each.id, len(memory.heads)) > memory.heads.index(each.good_until):
+            raise unsafe("The proposal would let a revoked key count for more than it does now")
+    check_holders(state.root.organisation, state.policy, policy)
+    if is_drill(policy) != is_drill(state.policy):
+        raise unsafe("A drill stays a drill, and nothing else becomes one", "Found another organisation.")
+    check_expiry(policy, at)
+
+
+def check_sponsored(proposal: Proposal, memory: PolicyContext, *, at: datetime) -> None:
+    """Refuse what no member of the present root has signed, unless a coordinator has a right to ask for it.
+
+    The proposal has only valid signatures.  One on the next root is not enough: anybody could put another
+    policy beside it.
+    """
+    if not sponsors_of(proposal, memory.state) and not changes_only_log(proposal, memory, at=at):
+        raise unsafe("No member of the root has signed this proposal, and it changes more than the log")
+
+
+def changes_only_log(proposal: Proposal, memory: PolicyContext, *, at: datetime) -> bool:
+    """Whether a proposal changes only the log's key or origin, and renews a policy that is about to end."""
+    policy, state = proposal.policy, memory.state
+    allowed = draft_log_change(
+        state, memory.history, origin=policy.log.origin, log_key=policy.log.key, at=at
+    ).policy
+    is_renewed = allowed.expires != state.policy.expires and policy.expires <= allowed.expires
+    same = replace(policy, digest=allowed.digest, seen=allowed.seen, expires=allowed.expires) == allowed
+    return same and (is_renewed or policy.expires == state.policy.expires)
+
+
+def check_chosen(proposal: Proposal, fingerprints: Set[str]) -> None:
+    """Refuse a proposal without a key whose fingerprint this signer has from its owner."""
+    keyring = keyring_of(proposal.policy)
+    listed = {fingerprint(key) for name in keyring.signing for key in keyring.keys_of(name)}
+    if missing := fingerprints - listed:
+        reason = f"The policy would not list the key {as_word(min(missing))}"
+        raise unsafe(reason, "Compare it with its owner again. If it is right, tell your colleagues.")
+
+
+def check_since(proposal: Proposal, memory: PolicyContext, since: datetime) -> None:
+    """Refuse a proposal that trusts the keys that it revokes for longer than this signer's evidence does."""
+    revoked = proposal.policy.revoked_keys
+    most = memory.heads.index(memory.head_before(since, {key.id for key in revoked}))
+    for key in set(revoked) - set(memory.state.policy.revoked_keys):
+        if memory.heads.index(key.good_until) > most:
+            raise unsafe(
+                "This machine cannot confirm that every release that the proposal retains existed before"
+                f" {time_text(since)}",
+                "If this machine was offline then, check the last retained release with the proposer, and"
+                " sign the proposal by name without --since. Otherwise, propose your own revocation:",
+                f"policy edit --since {since:%Y-%m-%dT%H:%M:%S}",
+            )
+
+
+def _check_drafted(
+    proposal: Proposal, root: Root, keyring: Keyring, past: DraftBase, *, at: datetime
+) -> None:
+    plan = read_plan(write_plan(plan_of(root, proposal.policy)))
+    check_plan(plan, is_founding=past.root is None)
+    unblocks = unblocks_of(proposal.policy)
+    drafted = draft(plan, keyring, past, unblocks=unblocks, renews_root=proposal.root is not None, at=at)
+    if drafted != replace(proposal, root_signatures=(), policy_signatures=()):
+        raise unsafe("The proposal holds something that no policy.toml says, so it cannot be shown whole")
+    _check_keys(proposal.policy)
+
+
+def _check_keys(policy: Policy) -> None:
+    """Format 1 lets keys be listed that verify nothing today.  Nobody could say whose they are."""
+    if any(load_key(key) is None for key in (*policy.keys, *(each.key for each in agent_keys_of(policy)))):
+        raise unsafe("The proposal lists a key that this version cannot use")
+
+
+def check_expiry(policy: Policy, at: datetime) -> None:
+    if not at < policy.expires <= at + MAX_POLICY_LIFE:
+        reason = f"The policy ends on {expiry_text(policy.expires)}, which is not within the next two years"
+        raise unsafe(
+            reason, "Check this machine's clock. A member of the root renews it:", "policy edit --renew"
+        )

@@ -1,0 +1,58 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What cosignatures prove to somebody who has not read the log (L)."""
+
+from collections.abc import Sequence, Set
+from datetime import datetime
+from typing import Annotated, Final, TypeAlias
+
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.kernel.entries import Entry
+from quorumseal.kernel.policy import LogConfig
+from quorumseal.kernel.signers import Key, load_key
+from quorumseal.proofs.log.cosignature import Cosigner, read_cosignatures
+from quorumseal.proofs.log.merkle import leaf_hash, verify_inclusion
+from quorumseal.proofs.log.signed_note import open_checkpoint
+from quorumseal.proofs.signatures.keys import PublicKey, Scheme
+from quorumseal.proofs.strict_json.objects import Bounds, Hash, JsonObject, Utf8
+
+MAX_PROOFS: Final = 32
+MAX_PATH_HASHES: Final = 64
+
+
+class InclusionProof(JsonObject):
+    """That an entry is in the tree of a checkpoint, which witnesses may have cosigned."""
+
+    index: int
+    inclusion: Annotated[tuple[Hash, ...], Bounds(0, MAX_PATH_HASHES)]
+    checkpoint: Utf8
+
+
+Proofs: TypeAlias = Annotated[tuple[InclusionProof, ...], Bounds(1, MAX_PROOFS)]
+"""Several, because witnesses look at different times, and so cosign different checkpoints."""
+
+
+def witnessed_at(
+    entry: Entry, proofs: Sequence[InclusionProof], log: LogConfig, void: Set[str] = frozenset()
+) -> datetime:
+    """Return an instant by which the entry existed, if one of the witnesses that count is honest."""
+    log_key, leaf = load_note_key(log.key), leaf_hash(entry.data)
+    if log_key is None:
+        raise QuorumsealError("log.proof")
+    keys = {
+        witness.name: load_note_key(witness.key) for witness in log.witnesses if witness.key.id not in void
+    }
+    cosigners = [Cosigner(name, key) for name, key in keys.items() if key is not None]
+
+    earliest: dict[str, datetime] = {}
+    for proof in proofs:
+        checkpoint = open_checkpoint(proof.checkpoint, log.origin, [log_key])
+        verify_inclusion(leaf, proof.index, checkpoint.size, proof.inclusion, checkpoint.root)
+        for each in read_cosignatures(proof.checkpoint, cosigners):
+            earliest[each.cosigner.name] = min(each.at, earliest.get(each.cosigner.name, each.at))
+
+    require(len(earliest) >= log.threshold, "log.witnesses", found=len(earliest), threshold=log.threshold)
+    return max(entry.at, sorted(earliest.values())[log.threshold - 1])
+
+
+def load_note_key(key: Key) -> PublicKey | None:
+    return load_key(key) if key.scheme == Scheme.ED25519 else None

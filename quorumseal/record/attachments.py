@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What statements name by digest: texts and findings.  Only bytes with that digest are believed."""
+
+from collections.abc import Iterator, Mapping
+from functools import lru_cache
+from typing import Final
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.kernel.statements import Approval, Decision, Request
+from quorumseal.record.findings import COLLEAGUE_WARNED, Finding, as_others_read_it, read_findings
+from quorumseal.record.severity import Severity
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.rules.notes import DecisionNotes, Report, Unreadable, decision_notes, request_notes
+
+MAX_TEXT_CHARS: Final = 4000
+_MAX_REMEMBERED_BYTES: Final = 8 << 10
+MISSING_FINDINGS: Final = Finding(
+    code="findings-missing", mark=Severity.ALARM, says="What was found is missing, or cannot be read"
+)
+NOT_FOUND_BY_ALL: Final = frozenset({"files-missing", COLLEAGUE_WARNED, MISSING_FINDINGS.code, "rejected"})
+"""Warnings about one machine, or about what came after an approval."""
+MISSING_TEXT: Final = "(a text is signed here, but missing)"
+UNREADABLE_TEXT: Final = "(this version cannot read the signed notes; upgrade Quorumseal)"
+
+
+class AttachmentSet:
+    """The attachments at hand."""
+
+    def __init__(self, attachments: Mapping[str, Attachment]) -> None:
+        self._attachments = attachments
+        self._findings: dict[str, tuple[Finding, ...]] = {}
+        self._notes: dict[str, DecisionNotes | Unreadable] = {}
+
+    def notes(self, decision: Decision) -> DecisionNotes | Unreadable:
+        if decision.digest not in self._notes:
+            self._notes[decision.digest] = decision_notes(decision)
+        return self._notes[decision.digest]
+
+    def reason(self, statement: Request | Decision) -> str | None:
+        """Return the text that a signer attached to a request or a decision."""
+        notes = request_notes(statement) if isinstance(statement, Request) else self.notes(statement)
+        return UNREADABLE_TEXT if isinstance(notes, Unreadable) else self.text(notes.reason)
+
+    def renews(self, decision: Decision) -> str | None:
+        """Return the digest of the earlier approval that an approval repeats without a new review."""
+        notes = self.notes(decision)
+        return notes.renews if isinstance(decision, Approval) and isinstance(notes, DecisionNotes) else None
+
+    def text(self, digest: str | None) -> str | None:
+        if digest is None:
+            return None
+        content = self._find_content(digest)
+        if content is None:
+            return MISSING_TEXT
+        text = content[: 4 * MAX_TEXT_CHARS + 1].decode(errors="replace")
+        return text if len(text) <= MAX_TEXT_CHARS else text[: MAX_TEXT_CHARS - 1] + "…"
+
+    def findings(self, decision: Decision) -> tuple[Finding, ...]:
+        """Return what a signer was shown."""
+        if decision.digest not in self._findings:
+            self._findings[decision.digest] = self._findings_of(decision)
+        return self._findings[decision.digest]
+
+    def despite(self, decision: Decision) -> tuple[str, ...]:
+        """Return the codes of the warnings that an approval was given despite."""
+        found = self.findings(decision) if isinstance(decision, Approval) else ()
+        return tuple(dict.fromkeys(each.code for each in found if each.is_warning))
+
+    def _findings_of(self, decision: Decision) -> tuple[Finding, ...]:
+        notes = self.notes(decision)
+        if isinstance(notes, Unreadable):
+            return (MISSING_FINDINGS,)
+        digest = notes.findings
+        if digest is None and not isinstance(decision, Approval):
+            return ()  # a no needs no look at the files
+        return self.read_findings(digest)
+
+    def read_findings(self, digest: str | None) -> tuple[Finding, ...]:
+        content = self._find_content(digest or "") or b""
+        is_usual = len(content) <= _MAX_REMEMBERED_BYTES
+        return _read_remembered(content) if is_usual else _read_as_others(content)
+
+    def _find_content(self, digest: str) -> bytes | None:
+        found = self._attachments.get(digest)
+        return found.content if found is not None and found.digest == digest else None
+
+
+def _read_as_others(content: bytes) -> tuple[Finding, ...]:
+    try:
+        return tuple(map(as_others_read_it, read_findings(content)))
+    except QuorumsealError:
+        return (MISSING_FINDINGS,)
+
+
+_read_remembered: Final = lru_cache(maxsize=1024)(_read_as_others)
+"""The approvers of one release mostly find the same."""
+
+
+def shown_digests(case: CeremonyState) -> Iterator[str | None]:
+    """Yield what a record reads of a case."""
+    if not isinstance(case.notes, Unreadable):
+        yield case.notes.reason
+    for each in case.ceremony.decisions:
+        notes = decision_notes(each.decision)
+        if not isinstance(notes, Unreadable):
+            yield from (notes.findings, notes.reason)
+    yield from (each.text for each in case.declarations(Report))

@@ -1,0 +1,200 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A ceremony with all that the log says about it."""
+
+from collections.abc import Mapping
+from datetime import datetime
+from enum import StrEnum
+from functools import reduce
+from typing import TypeVar
+
+from quorumseal.errors import require
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.ceremony import Ceremony, add_decision, open_ceremony
+from quorumseal.kernel.documents import read_payload
+from quorumseal.kernel.entries import Entry, EntryType, read_body
+from quorumseal.kernel.statements import Rejection, Request
+from quorumseal.kernel.tally import Tally, count
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.strict_json.objects import Digest, JsonObject
+from quorumseal.rules import index_keys
+from quorumseal.rules.cosignatures import open_sighting
+from quorumseal.rules.log_store import LogHistory, StoredEntry
+from quorumseal.rules.notes import (
+    Extension,
+    KeyBlock,
+    Reminder,
+    Report,
+    RequestNotes,
+    Unreadable,
+    request_notes,
+)
+from quorumseal.rules.policies import load_policy
+from quorumseal.rules.statements import read_declaration
+
+_Declaration = TypeVar("_Declaration", Extension, Reminder, Report)
+
+
+class EndReason(StrEnum):
+    """How a ceremony ends."""
+
+    COMMITTED = "committed"
+    REJECTED = "rejected"
+    CANCELLED = "cancelled"
+    EXPIRED = "expired"
+    SUPERSEDED = "superseded"
+    VOID = "void"
+    """A key that it needs is blocked, another policy came, or the quota of break-glass is used up."""
+
+
+class LoggedDeclaration(Frozen):
+    """A declaration about a ceremony, and when it was logged."""
+
+    at: datetime
+    declaration: Extension | Reminder | Report
+
+
+class Interruption(JsonObject):
+    """A request that was open when a new policy was adopted."""
+
+    request: Digest
+    release: str
+    deadline: datetime
+
+
+class CeremonyState(Frozen):
+    """A ceremony, its declarations, its end, and who witnessed its commit."""
+
+    ceremony: Ceremony
+    notes: RequestNotes | Unreadable
+    opening: Tally
+    """How it stood before any decision, with no key blocked."""
+    chain: tuple[StoredEntry, ...]
+    """The request, one entry for each decision, and then perhaps the commit or abort."""
+    declared: tuple[LoggedDeclaration, ...] = ()
+    ending: EndReason | None = None
+    ended_at: datetime | None = None
+    witnessed: Mapping[str, datetime]
+    """When each witness first cosigned its commit."""
+
+    @classmethod
+    def of(cls, ceremony: Ceremony, logged: StoredEntry) -> "CeremonyState":
+        """Return the case of a request that has just been logged."""
+        notes, opening = request_notes(ceremony.request), count(ceremony, ceremony.policy)
+        return cls(ceremony=ceremony, notes=notes, opening=opening, chain=(logged,), witnessed={})
+
+    @property
+    def request(self) -> Request:
+        return self.ceremony.request
+
+    @property
+    def release(self) -> str:
+        """As commands name it."""
+        return release_name(self.request)
+
+    @property
+    def is_committed(self) -> bool:
+        return self.ending is EndReason.COMMITTED
+
+    @property
+    def is_interrupted(self) -> bool:
+        """Whether a new policy ended it. Every other ending has a commit or an abort entry."""
+        return self.ending is not None and self.chain[-1].entry.type is EntryType.STATEMENT
+
+    @property
+    def has_rejection(self) -> bool:
+        """Whether anybody rejected, vetoed, or canceled it."""
+        return any(isinstance(signed.decision, Rejection) for signed in self.ceremony.decisions)
+
+    @property
+    def objectors(self) -> set[str]:
+        """Who rejected it.  A requester who cancels objects to nothing."""
+        decisions = (each.decision for each in self.ceremony.decisions)
+        return {each.signer for each in decisions if isinstance(each, Rejection)} - self.request.requesters
+
+    @property
+    def is_witnessed(self) -> bool:
+        """Whether it has a bundle."""
+        return len(self.witnessed) >= self.ceremony.policy.log.threshold
+
+    @property
+    def deadline(self) -> datetime:
+        """The deadline with its extensions, or the signed expiry if the request's notes are unreadable."""
+        if isinstance(self.notes, Unreadable):
+            return self.request.expires
+        extended = (each.deadline for each in self.declarations(Extension))
+        return min(max([self.notes.deadline, *extended]), self.request.expires)
+
+    def has_decision(self, digest: str) -> bool:
+        """A decision counts only in its own ceremony, so no store need be asked."""
+        return any(each.decision.digest == digest for each in self.ceremony.decisions)
+
+    def declarations(self, kind: type[_Declaration]) -> list[_Declaration]:
+        return [each.declaration for each in self.declared if isinstance(each.declaration, kind)]
+
+
+def release_name(request: Request) -> str:
+    return f"{request.product}@{request.version}"
+
+
+def load_case(history: LogHistory, request: str, *, before: int | None = None) -> CeremonyState:
+    """Return a case as it stands, or as it stood before a position."""
+    found = history.find(index_keys.ceremony(request), before=before)
+    require(bool(found), "ceremony.unknown", request=request)
+    policy = load_policy(history, found[0].entry.policy).policy
+    return reduce(_continue, found[1:], CeremonyState.of(open_ceremony(policy, found[0].entry), found[0]))
+
+
+def resume_case(history: LogHistory, case: CeremonyState, position: int) -> CeremonyState:
+    """Return a case as it stands, from how it stood before a position."""
+    found = history.find(index_keys.ceremony(case.request.digest))
+    return reduce(_continue, (each for each in found if each.position >= position), case)
+
+
+def _continue(case: CeremonyState, logged: StoredEntry) -> CeremonyState:
+    entry = logged.entry
+    match entry.type:
+        case EntryType.STATEMENT:
+            return replace(case, ceremony=add_decision(case.ceremony, entry), chain=(*case.chain, logged))
+        case EntryType.POLICY:
+            return replace(case, ending=EndReason.VOID, ended_at=entry.at)
+        case EntryType.NOTE if entry.ceremony is None:
+            seen = open_sighting(entry, case.ceremony.policy.log)
+            return replace(case, witnessed={**case.witnessed, seen.witness: seen.at})
+        case EntryType.NOTE:
+            declaration = read_declaration(read_body(entry, Envelope).payload)
+            assert not isinstance(declaration, KeyBlock)  # noqa: S101 - it has no ceremony's label
+            return replace(
+                case, declared=(*case.declared, LoggedDeclaration(at=entry.at, declaration=declaration))
+            )
+        case _:
+            return replace(case, chain=(*case.chain, logged), ending=ending_of(entry), ended_at=entry.at)
+
+
+def ending_of(entry: Entry) -> EndReason:
+    """Return what a commit or an abort says.  Why it was aborted is only the coordinator's word."""
+    if entry.type is EntryType.COMMIT:
+        return EndReason.COMMITTED
+    aborts = (each for each in EndReason if each is not EndReason.COMMITTED)
+    return next((each for each in aborts if entry.body == {"ending": each}), EndReason.VOID)
+
+
+def cases_of(history: LogHistory, product: str, version: str) -> list[CeremonyState]:
+    """Return all cases of a version, the oldest first."""
+    return labelled_cases(history, index_keys.requests(product, version))
+
+
+def labelled_cases(history: LogHistory, label: str, *, newest: int | None = None) -> list[CeremonyState]:
+    """Return the cases of the requests or commits with a label, the oldest first."""
+    found = history.find(label, newest=newest)
+    return [load_case(history, each.entry.ceremony or "") for each in found]
+
+
+def newest_releases(
+    history: LogHistory, most: int, *, product: str | None = None, before: int | None = None
+) -> list[tuple[int, str, str]]:
+    """Return position, product and version of releases, by their first request, the newest first."""
+    found = reversed(history.find(index_keys.releases(product), newest=most, before=before))
+    requests = (
+        (each.position, read_payload(read_body(each.entry, Envelope).payload, Request)) for each in found
+    )
+    return [(position, request.product, request.version) for position, request in requests]

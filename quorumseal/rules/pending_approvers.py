@@ -1,0 +1,124 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Who can still act in an open ceremony, and whose turn it is.  Blocked keys count for nothing."""
+
+from collections.abc import Mapping, Set
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.ceremony import Ceremony, SignedDecision
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.quorum import count_seats
+from quorumseal.kernel.signers import Key, Signer
+from quorumseal.kernel.statements import Approval
+from quorumseal.kernel.tally import (
+    MAX_SEATS_FOR_ONE_BESIDE_PASSKEYS,
+    MIN_PERSONS_BESIDE_PASSKEYS,
+    Tally,
+    count,
+)
+from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.rules.notes import Unreadable
+from quorumseal.rules.state import LogState
+
+
+def tally_of(ceremony: Ceremony, blocked: Set[str]) -> Tally:
+    """Count without blocked keys.  Whoever approved with one is awaited again, if they have another."""
+    policy = ceremony.policy
+    tally = count(_without(ceremony, blocked), policy, blocked)
+    if not blocked:
+        return tally
+    able = {each.name for each in policy.signers if _approving_keys(each, ceremony, blocked)}
+    seats = (
+        replace(each, awaited=tuple(name for name in each.awaited if name in able)) for each in tally.seats
+    )
+    return replace(tally, seats=tuple(seats))
+
+
+def whose_turn(case: CeremonyState, state: LogState) -> Mapping[str, tuple[str, ...]]:
+    """Return who is invited now, for each role of the quorum.  Only a plain release goes by turns."""
+    seats = tally_of(case.ceremony, state.blocked).seats
+    awaited = {each.role: () if case.ending else each.awaited for each in seats}
+    if case.request.action is not Action.RELEASE or isinstance(state.terms, Unreadable):
+        return awaited  # Turns only delay invitations, so inviting everybody at once grants nothing.
+    turns = state.terms.turns
+    short = {each.role for each in seats if each.awaited and len(each.signers) < each.threshold}
+    first = next((index for index, role in enumerate(turns) if role in short), len(turns))
+    return awaited | {role: () for role in turns[first + 1 :] if role in awaited and role != turns[first]}
+
+
+def who_is_asked(case: CeremonyState, state: LogState) -> frozenset[str]:
+    """Return whom to call upon now.  Who has only a passkey waits until agents have looked (C6).
+
+    Unless it is no agent's turn: roles that put a phone first would wait for ever.
+    """
+    policy, rule = case.ceremony.policy, case.ceremony.rule
+    invited = frozenset(name for names in whose_turn(case, state).values() for name in names)
+    with_agents = invited & {
+        each.name for each in policy.signers for key in each.keys if _is_own_key(key, state.blocked)
+    }
+    looked = policy.persons & {
+        each.decision.signer
+        for each in case.ceremony.decisions
+        if isinstance(each.decision, Approval) and _is_own_key(each.key, state.blocked)
+    }
+    is_small = rule is not None and count_seats(rule.quorum) <= MAX_SEATS_FOR_ONE_BESIDE_PASSKEYS
+    have_looked = len(looked) >= (1 if is_small else MIN_PERSONS_BESIDE_PASSKEYS)
+    return invited if have_looked or not with_agents else with_agents
+
+
+def find_passkey_link(name: str, case: CeremonyState, state: LogState) -> str | None:
+    """Return where somebody with a passkey decides.  Whoever has this link can read the findings."""
+    keys = (key for each in case.ceremony.policy.signers if each.name == name for key in each.keys)
+    page = next((key.application for key in keys if key.is_passkey and key.id not in state.blocked), None)
+    return page and f"{page}/#{case.request.digest.removeprefix('sha256:')}/{name}"
+
+
+def who_could_veto(ceremony: Ceremony, blocked: Set[str]) -> tuple[str, ...]:
+    """Return who has a veto and a key, and has neither asked nor decided."""
+    rule = ceremony.rule
+    spoken = {
+        *ceremony.request.requesters,
+        *(each.decision.signer for each in _without(ceremony, blocked).decisions),
+    }
+    holders = (each for each in ceremony.policy.signers if rule and each.roles & rule.veto)
+    able = (each.name for each in holders if any(key.id not in blocked for key in each.keys))
+    return tuple(sorted(set(able) - spoken))
+
+
+def count_at_best(ceremony: Ceremony, blocked: Set[str]) -> Tally:
+    """Count as if everybody approved who can, in all their roles and with all checks."""
+    request, rule = ceremony.request, ceremony.rule
+    checks = frozenset(check for need in (rule.quorum if rule else ()) for check in need.checks)
+    hoped = (
+        SignedDecision(
+            decision=Approval(
+                signer=signer.name,
+                signed_at=request.signed_at,
+                request=request.digest,
+                roles=signer.roles,
+                checks=checks,
+            ),
+            key=key,
+        )
+        for signer in ceremony.policy.signers
+        for key in _approving_keys(signer, ceremony, blocked)
+    )
+    return count(replace(ceremony, decisions=(*ceremony.decisions, *hoped)), ceremony.policy, blocked)
+
+
+def _approving_keys(signer: Signer, ceremony: Ceremony, blocked: Set[str]) -> list[Key]:
+    takes_passkeys = ceremony.request.action is not Action.BREAK_GLASS  # C6
+    return [key for key in signer.keys if key.id not in blocked and (takes_passkeys or not key.is_passkey)]
+
+
+def _is_own_key(key: Key, blocked: Set[str]) -> bool:
+    return not key.is_passkey and key.id not in blocked
+
+
+def _without(ceremony: Ceremony, blocked: Set[str]) -> Ceremony:
+    """A rejection is final, whoever has the key now."""
+    kept = (
+        each
+        for each in ceremony.decisions
+        if not (isinstance(each.decision, Approval) and each.key.id in blocked)
+    )
+    return replace(ceremony, decisions=tuple(kept)) if blocked else ceremony

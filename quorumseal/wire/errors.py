@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A refusal travels as a code and facts, never as prose: the machine that shows it has the words."""
+
+import re
+from datetime import datetime
+from typing import Final
+
+from google.protobuf.message import DecodeError
+
+from quorumseal.errors import CoordinatorError, Fact, FormatError, QuorumsealError
+from quorumseal.proofs.strict_json.document import MAX_INTEGER
+from quorumseal.proofs.strict_json.values import instant_text, read_instant
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+
+REFUSAL_TRAILER: Final = "quorumseal-refusal-bin"
+MAX_REFUSAL_BYTES: Final = 4096
+"""gRPC drops trailers of twice that."""
+MAX_FACTS: Final = 8
+MAX_TEXTS_PER_FACT: Final = 16
+
+PASSING_CODES: Final = frozenset(
+    {
+        "coordinator.busy",
+        "coordinator.cannot_write",
+        "coordinator.closing",
+        "coordinator.read_only",
+        "coordinator.standby",
+        "coordinator.storage",
+    }
+)
+"""Another coordinator, or this one in a moment, may answer."""
+
+STOPPING_CODES: Final = frozenset({"coordinator.log_key", "log.restored", "log.rewound"})
+"""This coordinator writes nothing until people have acted.  It has not judged what was sent."""
+
+_CODE: Final = re.compile(r"[a-z_]{1,24}\.[a-z_]{1,32}")
+_FACT_NAME: Final = re.compile(r"[a-z_]{1,24}")
+_WORD: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/@+~-]{0,127}")
+"""A name, version or digest.  It has no space, so a coordinator puts no sentence or command on a screen."""
+_FAMILIES: Final = re.compile(
+    r"add_on|attachment|block|break_glass|caller|ceremony|cosignature|decision|enrolment|extension|hold"
+    r"|invitation|job|limit|message|proposal|reminder|report|request|statement"
+)
+_CODES: Final = frozenset(
+    {
+        "bundle.missing",
+        "coordinator.defect",
+        "coordinator.not_founded",
+        "key.blocked",
+        "key.taken",
+        "key.unlisted",
+        "policy.expired",
+        "policy.unreadable",
+        "release.unknown",
+        "status.missing",
+    }
+)
+"""What a coordinator may say.  A revocation or a fork only one's own machine finds out."""
+
+
+def write_refusal(refusal: QuorumsealError) -> bytes:
+    """Return the code, and those facts that a caller would take."""
+    message = wire.Refusal(code=refusal.code)
+    for name, fact in list(refusal.facts.items())[:MAX_FACTS]:
+        written = _write_fact(fact)
+        if _read_fact(written) is not None:
+            message.facts[name].CopyFrom(written)
+            if message.ByteSize() > MAX_REFUSAL_BYTES:
+                del message.facts[name]
+    return message.SerializeToString()
+
+
+def read_refusal(data: bytes) -> CoordinatorError:
+    """Return a refusal that a coordinator may make, with those facts that are plain words and numbers."""
+    try:
+        message = wire.Refusal.FromString(data)
+    except DecodeError:
+        message = wire.Refusal()
+    if not _CODE.fullmatch(message.code):
+        return CoordinatorError("coordinator.refused")
+    if not may_refuse_with(message.code):
+        return CoordinatorError("coordinator.refused", said=message.code)
+    names = [name for name in sorted(message.facts) if _FACT_NAME.fullmatch(name)][:MAX_FACTS]
+    facts = {name: fact for name in names if (fact := _read_fact(message.facts[name])) is not None}
+    return CoordinatorError(message.code, **facts)
+
+
+def may_refuse_with(code: str) -> bool:
+    return code in _CODES | PASSING_CODES | STOPPING_CODES or bool(
+        _FAMILIES.fullmatch(code.partition(".")[0])
+    )
+
+
+def _write_fact(fact: Fact) -> wire.Fact:
+    match fact:
+        case str():
+            return wire.Fact(text=fact) if fact.isascii() else wire.Fact()
+        case int():
+            return wire.Fact(number=fact) if abs(fact) <= MAX_INTEGER else wire.Fact()
+        case datetime():
+            return wire.Fact(instant=instant_text(fact))
+    return wire.Fact(texts=wire.Fact.Texts(texts=[*filter(str.isascii, fact)][:MAX_TEXTS_PER_FACT]))
+
+
+def _read_fact(message: wire.Fact) -> Fact | None:
+    match message.WhichOneof("kind"):
+        case "text" if _WORD.fullmatch(message.text):
+            return message.text
+        case "number" if 0 <= message.number <= MAX_INTEGER:
+            return message.number
+        case "texts":
+            return tuple(filter(_WORD.fullmatch, message.texts.texts[:MAX_TEXTS_PER_FACT]))
+        case "instant":
+            try:
+                return read_instant(message.instant)
+            except FormatError:
+                return None
+    return None

@@ -1,0 +1,249 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The gRPC client.  It bounds each answer in time, size and shape; the replica finds out if it is true."""
+
+import time
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from typing import Final, TypeVar
+
+from google.protobuf.message import DecodeError, Message
+
+from quorumseal.cli.command_table import FOLDERS_BESIDE
+from quorumseal.errors import FormatError, QuorumsealError, require
+from quorumseal.kernel.signers import MAX_SIGNERS
+from quorumseal.kernel.statements import Approval, Rejection, Request
+from quorumseal.proofs.log.merkle import HASH_SIZE
+from quorumseal.proofs.log.signed_note import MAX_NOTE_BYTES
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.proofs.strict_json.document import MAX_INTEGER, canonical_json, read_json
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.values import check_artifact_name, check_log_origin, check_name
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.proposals import Proposal
+from quorumseal.wire.channels import PATIENCE_SECONDS, ChannelPool
+from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint, read_addresses
+from quorumseal.wire.messages import (
+    MAX_DIGESTS_PER_CALL,
+    MAX_WAIT_SECONDS,
+    at_most,
+    read_envelope,
+    read_object,
+    write_envelope,
+)
+from quorumseal.wire.time_budget import COMMAND_SECONDS, CoordinatorTimeBudget
+from quorumseal.wire.transport import LogPage, PendingDelivery, PendingPolicyChanges, PublishedRelease
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+
+CALL_SECONDS: Final = 10.0
+TRANSFER_SECONDS: Final = 45.0
+"""For all attachments that one asks for, where some are large."""
+MIN_BYTES_PER_SECOND: Final = 128 << 10
+"""Of what is sent."""
+MAX_PAGE_ENTRIES: Final = 10_000
+MAX_FRONTIER_HASHES: Final = 64
+MAX_PROPOSALS: Final = 256
+MAX_PLACES: Final = 16
+MAX_FILES_BESIDE: Final = 4096
+
+_Answer = TypeVar("_Answer", bound=Message)
+
+
+class GrpcTransport:
+    """A ``Link`` over gRPC; safe for several threads."""
+
+    def __init__(self, channels: ChannelPool) -> None:
+        self._channels = channels
+
+    def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
+        wait_seconds = max(0, min(wait_seconds, MAX_WAIT_SECONDS))
+        request = wire.ReadLogRequest(origin=origin or "", start=start, wait_seconds=wait_seconds)
+        page = self._call(request, wire.ReadLogResponse, CALL_SECONDS + wait_seconds)
+        with _reading_answer():
+            frontier = at_most(MAX_FRONTIER_HASHES, page.frontier)
+            require(all(len(each) == HASH_SIZE for each in frontier), "coordinator.answer")
+            require(
+                page.start <= MAX_INTEGER and len(page.checkpoint) <= MAX_NOTE_BYTES, "coordinator.answer"
+            )
+            return LogPage(
+                origin=page.origin and check_log_origin(page.origin),
+                start=page.start,
+                entries=at_most(MAX_PAGE_ENTRIES, page.entries),
+                frontier=frontier,
+                checkpoint=page.checkpoint,
+                is_last=page.is_last,
+            )
+
+    def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
+        statement, attached = write_envelope(envelope), [each.data for each in attachments]
+        match FieldReader(read_json(envelope.payload)).text("predicateType"):
+            case Request.TYPE:
+                self._call(wire.StartRequest(statement=statement, attachments=attached), wire.StartResponse)
+            case Approval.TYPE | Rejection.TYPE:
+                self._call(wire.DecideRequest(statement=statement, attachments=attached), wire.DecideResponse)
+            case _:
+                declared = wire.DeclareRequest(statement=statement, attachments=attached)
+                self._call(declared, wire.DeclareResponse)
+
+    def cosign(self, note: bytes) -> None:
+        self._call(wire.CosignRequest(note=note), wire.CosignResponse)
+
+    def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        found: dict[str, Attachment] = {}
+        wanted, with_large = sorted(set(digests)), False
+        ends_at = time.monotonic() + TRANSFER_SECONDS
+        while wanted:
+            asked, wanted = wanted[:MAX_DIGESTS_PER_CALL], wanted[MAX_DIGESTS_PER_CALL:]
+            seconds = min(TRANSFER_SECONDS if with_large else CALL_SECONDS, ends_at - time.monotonic())
+            if seconds <= 0:
+                raise self._channels.unreachable("slow")
+            request = wire.GetAttachmentRequest(digests=asked, with_large=with_large)
+            answer = self._call(request, wire.GetAttachmentResponse, seconds)
+            with _reading_answer():
+                sent = [Attachment(data=data) for data in at_most(len(asked), answer.attachments)]
+                deferred = set(at_most(len(asked), answer.deferred)).intersection(asked)
+            found |= {digest: each for each in sent if (digest := each.digest) in asked}
+            require(not with_large or len(deferred) < len(asked), "coordinator.answer")
+            wanted, with_large = [*sorted(deferred), *wanted], bool(deferred)
+        return found
+
+    def get_published(self, request: str | None) -> PublishedRelease:
+        answer = self._call(wire.GetPublishedRequest(request=request or ""), wire.GetPublishedResponse)
+        with _reading_answer():
+            require("/" not in answer.bundle_name, "coordinator.answer")
+            return PublishedRelease(
+                bundle_name=answer.bundle_name and check_artifact_name(answer.bundle_name),
+                bundle=answer.bundle,
+                status=answer.status,
+                places=at_most(MAX_PLACES, answer.places),
+                beside=tuple(
+                    (_check_beside(path), answer.beside[path])
+                    for path in at_most(MAX_FILES_BESIDE, sorted(answer.beside))
+                ),
+                undelivered=tuple(
+                    PendingDelivery(add_on=check_name(name), trouble=answer.undelivered[name])
+                    for name in at_most(MAX_PLACES, sorted(answer.undelivered))
+                ),
+            )
+
+    def get_pending(self) -> PendingPolicyChanges:
+        answer = self._call(wire.GetProposalsRequest(), wire.GetProposalsResponse)
+        with _reading_answer():
+            proposals = at_most(MAX_PROPOSALS, answer.proposals)
+            return PendingPolicyChanges(
+                proposals=tuple(read_object(each, Proposal) for each in proposals),
+                enrolments=tuple(map(read_envelope, at_most(2 * MAX_SIGNERS, answer.enrolments))),
+                invited=tuple(map(check_name, at_most(2 * MAX_SIGNERS, answer.invited))),
+            )
+
+    def put_proposal(self, proposal: Proposal) -> None:
+        request = wire.PutProposalRequest(proposal=canonical_json(proposal.to_json()))
+        self._call(request, wire.PutProposalResponse)
+
+    def needs_signing_key(self) -> bool:
+        return self._call(wire.GetInvitationRequest(), wire.GetInvitationResponse).needs_signing_key
+
+    def enroll(self, enrolment: Envelope) -> None:
+        self._call(wire.EnrollRequest(enrolment=write_envelope(enrolment)), wire.EnrollResponse)
+
+    def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
+        request = wire.CallAddOnRequest(add_on=add_on, message=message, wait_seconds=wait_seconds)
+        return self._call(request, wire.CallAddOnResponse, CALL_SECONDS + wait_seconds).message
+
+    def close(self) -> None:
+        self._channels.close()
+
+    def _call(self, request: Message, kind: type[_Answer], seconds: float = CALL_SECONDS) -> _Answer:
+        method, data = type(request).__name__.removesuffix("Request"), request.SerializeToString()
+        self._channels.allowance.add(sending := len(data) / MIN_BYTES_PER_SECOND)
+        answer = self._channels.call(method, data, seconds=seconds + sending)
+        with _reading_answer():
+            return kind.FromString(answer)
+
+
+def connect(
+    address: str,
+    certificate_pem: bytes | None,
+    organisation: str,
+    agent_key: PrivateKey,
+    *,
+    patience: float = PATIENCE_SECONDS,
+    allowance: CoordinatorTimeBudget | None = None,
+) -> GrpcTransport:
+    """Return a link at once; its calls reach whichever of the addresses serves."""
+    return GrpcTransport(
+        ChannelPool(
+            address, certificate_pem, organisation, agent_key, patience, allowance or CoordinatorTimeBudget()
+        )
+    )
+
+
+def fetch_needs_signing_key(invitation: Invitation, certificate_pem: bytes | None) -> bool:
+    """Ask whether the invitation is a signer's or an auditor's; refuse one that is used or over."""
+    address, organisation = invitation.address, invitation.organisation
+    link = connect(
+        address,
+        certificate_pem,
+        organisation,
+        invitation.key,
+        allowance=CoordinatorTimeBudget(COMMAND_SECONDS),
+    )
+    with closing(link) as connection:
+        return connection.needs_signing_key()
+
+
+def start_for_job(address: str, fingerprint: bytes, header: str, ask: wire.StartForJobRequest) -> None:
+    certificate = fetch_certificate(address, fingerprint)
+    channels = ChannelPool(address, certificate, "", header, PATIENCE_SECONDS, CoordinatorTimeBudget())
+    with closing(GrpcTransport(channels)) as connection:
+        connection._call(ask, wire.StartForJobResponse, TRANSFER_SECONDS)  # noqa: SLF001 - no Link has this
+
+
+def fetch_certificate(listed: str, fingerprint: bytes) -> bytes | None:
+    """Return the certificate that a fingerprint names; without one, a public authority vouches."""
+    if not fingerprint:
+        return None
+    refusal = QuorumsealError("coordinator.unreachable", address=listed, cause="closed")
+    addresses = read_addresses(listed)
+    for address in addresses:
+        shown = _find_certificate(address, min(CALL_SECONDS, COMMAND_SECONDS / len(addresses)))
+        if shown is not None and certificate_fingerprint(shown) == fingerprint:
+            return shown
+        if shown is not None:
+            refusal = QuorumsealError("coordinator.other_certificate", address=address)
+    raise refusal
+
+
+def _check_beside(path: str) -> str:
+    """Only into the folders of add-ons: else a coordinator could write over a bundle, or an artifact."""
+    add_on, _, name = path.partition("/")
+    require(add_on in FOLDERS_BESIDE, "coordinator.answer")
+    return f"{add_on}/{check_artifact_name(name)}"
+
+
+def _find_certificate(address: str, seconds: float) -> bytes | None:
+    import socket
+    import ssl
+
+    host, _, port = address.rpartition(":")
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE  # the caller compares it with the invitation
+    context.set_alpn_protocols(["h2"])
+    try:
+        with (
+            socket.create_connection((host.strip("[]"), int(port)), timeout=seconds) as plain,
+            context.wrap_socket(plain, server_hostname=SERVER_NAME) as wrapped,
+        ):
+            return ssl.DER_cert_to_PEM_cert(wrapped.getpeercert(binary_form=True) or b"").encode()
+    except (OSError, ValueError):
+        return None
+
+
+@contextmanager
+def _reading_answer() -> Iterator[None]:
+    """Blame the coordinator for a malformed answer, and repeat nothing of it."""
+    try:
+        yield
+    except (DecodeError, FormatError):
+        raise QuorumsealError("coordinator.answer") from None

@@ -1,0 +1,131 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A parcel is a file that somebody carries: to an air-gapped signer and back, to an auditor, to a restore.
+
+It has one item on each line, so a log of any length is read in little memory.  It imports no gRPC.
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from io import BufferedReader
+from typing import Final, TypeAlias
+
+from quorumseal.errors import FormatError, ProofError, QuorumsealError, UserFacingError
+from quorumseal.frozen import Frozen
+from quorumseal.proofs.log.merkle import Frontier
+from quorumseal.proofs.log.signed_note import Checkpoint, open_checkpoint
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.encodings import Base64
+from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal.proofs.strict_json.document import JsonValue, canonical_json, read_json
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.objects import JsonObject
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.proposals import Proposal
+from quorumseal.system.files import creating_file, open_plain_file
+from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.wire.transport import Hashes, LogPage
+
+FIRST_LINE: Final = b'{"_type":"https://quorumseal.dev/parcel/v1"}\n'
+_LAST_LINE: Final = b'{"item":"end"}\n'
+_MAX_LINE_BYTES: Final = 32 << 20
+MAX_FORK_LEAVES: Final = 500_000
+"""So many fit on a line."""
+
+
+class SignedItem(Frozen):
+    """A statement, or an enrolment."""
+
+    envelope: Envelope
+    is_enrolment: bool = False
+
+
+class CosignedCheckpoint(JsonObject):
+    """A checkpoint with a witness's line."""
+
+    note: Base64
+
+
+class SplitViewProof(JsonObject):
+    """Two checkpoints that the log's key signed, and what shows that no log has both."""
+
+    smaller: Base64
+    larger: Base64
+    frontier: Hashes
+    """Of the larger tree, at the size of the smaller."""
+    leaves: Hashes
+    """The hashes of its entries from there on."""
+
+
+Item: TypeAlias = LogPage | Attachment | Proposal | SignedItem | CosignedCheckpoint | SplitViewProof
+_KINDS: Final[dict[str, type[LogPage | Attachment | Proposal | CosignedCheckpoint | SplitViewProof]]] = {
+    "page": LogPage,
+    "attachment": Attachment,
+    "proposal": Proposal,
+    "cosignature": CosignedCheckpoint,
+    "fork": SplitViewProof,
+}
+
+
+def check_fork_proof(
+    proof: SplitViewProof, origin: str, keys: Sequence[PublicKey]
+) -> tuple[Checkpoint, Checkpoint]:
+    """Return the smaller and the larger checkpoint, if keys of this log signed both and no log has both."""
+    smaller, larger = (open_checkpoint(note, origin, keys) for note in (proof.smaller, proof.larger))
+    with suppress(ValueError):
+        past = Frontier(smaller.size, proof.frontier)
+        whole, _ = past.extend(proof.leaves)
+        if (whole.size, whole.root()) == (larger.size, larger.root) and past.root() != smaller.root:
+            return smaller, larger
+    raise ProofError("nothing proves that these checkpoints contradict each other")
+
+
+def write_parcel(path: str, items: Iterable[Item]) -> None:
+    """Write the whole file, or leave the one that was there."""
+    with creating_file(path, replace=True) as file:
+        file.write(FIRST_LINE)
+        for item in items:
+            file.write(canonical_json(_write_item(item)) + b"\n")
+        file.write(_LAST_LINE)
+
+
+def is_parcel(path: str) -> bool:
+    with open_plain_file(path) as file:
+        return file.read(len(FIRST_LINE)) == FIRST_LINE
+
+
+def read_parcel(path: str) -> Iterator[Item]:
+    """Yield the items, unverified; refuse a file that is cut short."""
+    with open_plain_file(path) as raw, BufferedReader(raw) as file:
+        if file.readline(len(FIRST_LINE)) != FIRST_LINE:
+            reason = f"{as_word(path)} was not written by fetch --log or --out of this version"
+            raise UserFacingError("parcel.unknown", reason, "Check the name of the file.")
+        while (line := file.readline(_MAX_LINE_BYTES)) != _LAST_LINE:
+            try:
+                fields = FieldReader(read_json(line, max_bytes=_MAX_LINE_BYTES - 1))
+                item = _read_item(fields)
+                fields.require_all_read()
+            except (QuorumsealError, ValueError):
+                raise _damaged(path) from None
+            yield item
+        if file.read(1):
+            raise _damaged(path)
+
+
+def _damaged(path: str) -> UserFacingError:
+    reason = f"{as_word(path)} is damaged or cut short"
+    return UserFacingError("parcel.damaged", reason, "Copy it again from where it was made.")
+
+
+def _write_item(item: Item) -> dict[str, JsonValue]:
+    if isinstance(item, SignedItem):
+        return {"item": "enrolment" if item.is_enrolment else "statement", **item.envelope.to_json()}
+    return {"item": next(name for name, kind in _KINDS.items() if isinstance(item, kind)), **item.to_json()}
+
+
+def _read_item(fields: FieldReader) -> Item:
+    name = fields.text("item")
+    if name in ("statement", "enrolment"):
+        return SignedItem(envelope=Envelope.read(fields), is_enrolment=name == "enrolment")
+    if name not in _KINDS:
+        raise FormatError("this kind of item is unknown")
+    return _KINDS[name].read(fields)

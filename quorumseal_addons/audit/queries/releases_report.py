@@ -1,0 +1,139 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What was released, and who decided on it."""
+
+from collections.abc import Iterator
+from datetime import datetime
+from hashlib import sha256
+from heapq import nsmallest
+
+from quorumseal.frozen import Frozen, replace
+from quorumseal.governance.formatting import fingerprint
+from quorumseal.governance.policy_config import EVERYONE
+from quorumseal.kernel.statements import Approval, Request
+from quorumseal.kernel.tally import count
+from quorumseal.record.record import ReleaseRecord
+from quorumseal.record.requests import RequestRecord
+from quorumseal.record.severity import Severity
+from quorumseal.rules import index_keys
+from quorumseal.rules.ceremony_state import EndReason, release_name
+from quorumseal.rules.validity import standing_of
+from quorumseal.terminal.formatting import names_text
+from quorumseal.terminal.summary_line import Viewer, verdict_words
+from quorumseal_addons.audit.log_verification.context import AuditContext
+from quorumseal_addons.audit.log_verification.formatting import find_request, request_text, warnings_text
+from quorumseal_addons.audit.log_verification.replay import AuditIndexKey
+from quorumseal_addons.audit.queries.rows import AuditRow, texts
+
+
+class DatedRelease(Frozen):
+    """A version belongs to the day of its first approval; without one, to that of its last request."""
+
+    first_request: Request
+    at: datetime
+    was_approved: bool
+
+
+def releases_in(audit: AuditContext) -> Iterator[DatedRelease]:
+    store = audit.store
+    for logged in store.scan(index_keys.releases()):
+        if request := find_request(logged.entry.ceremony, store):
+            commits = store.find(index_keys.released(request.product, request.version))
+            dated = commits or store.find(index_keys.requests(request.product, request.version), newest=1)
+            if audit.period.has(at := dated[0].entry.at):
+                yield DatedRelease(first_request=request, at=at, was_approved=bool(commits))
+
+
+def list_releases(audit: AuditContext) -> Iterator[AuditRow]:
+    return (describe_release(each, record_of(each, audit), audit) for each in releases_in(audit))
+
+
+def draw_sample(audit: AuditContext, seed: str, size: int) -> Iterator[AuditRow]:
+    """Yield the approved releases with the lowest SHA-256 of seed, line feed and name: easy to redo."""
+
+    def rank(release: DatedRelease) -> str:
+        text = f"{seed}\n{release_name(release.first_request)}"
+        return sha256(text.encode(errors="surrogateescape")).hexdigest()
+
+    for each in nsmallest(size, (each for each in releases_in(audit) if each.was_approved), key=rank):
+        row = describe_release(each, record_of(each, audit), audit)
+        yield replace(row, cells={**row.cells, "rank": rank(each)})
+
+
+def record_of(release: DatedRelease, audit: AuditContext) -> ReleaseRecord:
+    return audit.record(release.first_request.product, release.first_request.version)
+
+
+def describe_release(release: DatedRelease, record: ReleaseRecord, audit: AuditContext) -> AuditRow:
+    name, main = release_name(release.first_request), record.request(record.main)
+    mark, words = verdict_words(record, Viewer())
+    approvals = tuple(f"{role}: {', '.join(names)}" for role, names in _seats_of(main, audit) if names)
+    return AuditRow(
+        at=release.at,
+        mark=mark,
+        says=f"{name} {words}",
+        details=("; ".join([f"{main.requester} asked", *approvals]),),
+        cells={
+            "release": name,
+            "state": str(record.verdict.state),
+            "action": str(main.action),
+            "requester": main.requester,
+            "approvals": approvals,
+            "warnings": record.verdict.alarms + record.verdict.warnings,
+            "waivers": main.waivers,
+            "files": tuple(f"{each.digest} {each.name}" for each in record.files),
+            "why": main.reason,
+        },
+    )
+
+
+def _seats_of(request: RequestRecord, audit: AuditContext) -> list[tuple[str, list[str]]]:
+    """A record seats those who count today.  An auditor asks who approved it then."""
+    if request.ending is not EndReason.COMMITTED or not request.missing:
+        return [(role.role, [each.who for each in role.signed]) for role in request.seats]
+    case = audit.store.case(request.digest)
+    ceremony, void_keys = case.ceremony, standing_of(case, audit.state, audit.store, at=audit.at).void_keys
+    void = {each.decision.signer for each in ceremony.decisions if each.key.id in void_keys}
+    return [
+        (seat.role, [f"{name} (by a revoked key)" if name in void else name for name in seat.signers])
+        for seat in count(ceremony, ceremony.policy, frozenset()).seats
+    ]
+
+
+def list_decisions(audit: AuditContext) -> Iterator[AuditRow]:
+    decided = (
+        each.entry for each in audit.store.scan(AuditIndexKey.DECISION) if audit.period.has(each.entry.at)
+    )
+    for case in audit.load(each.ceremony or "" for each in decided):
+        attached = audit.attached(case)
+        for logged, signed in zip(case.chain[1:], case.ceremony.decisions, strict=False):
+            if not audit.period.has(logged.entry.at):
+                continue
+            said, is_yes = signed.decision, isinstance(signed.decision, Approval)
+            verb, despite = "approved" if is_yes else "rejected", attached.despite(said)
+            # A signer may name any role; only those that the policy gives them are told.
+            roles = tuple(sorted(said.roles & case.ceremony.policy.roles_held(said.signer, signed.key)))
+            reason = attached.reason(said)
+            named = [each for each in roles if each != EVERYONE]
+            how = f" for {names_text(named)}" if named else ""
+            how += f", despite {warnings_text(despite)}" if despite else ""
+            renews = attached.renews(said)
+            how += ", by renewing an earlier approval without a new review" if renews else ""
+            yield AuditRow(
+                at=logged.entry.at,
+                mark=Severity.WARNING if despite else Severity.FACT,
+                says=f"{said.signer} {verb} {request_text(case.request)}{how}",
+                wrote=texts(reason),
+                cells={
+                    "release": case.release,
+                    "action": str(case.request.action),
+                    "signer": said.signer,
+                    "decision": verb,
+                    "roles": roles,
+                    "checks": tuple(sorted(said.checks)) if isinstance(said, Approval) else (),
+                    "despite": despite,
+                    "passkey": signed.key.is_passkey,
+                    "key": fingerprint(signed.key),
+                    "why": reason,
+                    "renews": renews,
+                },
+            )

@@ -1,0 +1,149 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The coordinator signs a request for a job that has no key, if the job's token fits the policy."""
+
+import asyncio
+import json
+import os
+import re
+import threading
+from base64 import urlsafe_b64decode
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from functools import partial
+from typing import Any, Final
+
+from quorumseal.addon_api.log_subscribers import SubscriberHost
+from quorumseal.addon_api.rpc import AdmittedJob
+from quorumseal.cli.deadlines import plan_times
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.kernel.documents import Subject, write_payload
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import MAX_ARTIFACTS, Request
+from quorumseal.keys.sources import open_key, resolve_source
+from quorumseal.proofs.signatures.dsse import sign_payload
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.proofs.strict_json.values import check_name, check_version, digest_of
+from quorumseal.rules.admission import MAX_EVIDENCE_FILES
+from quorumseal.rules.attachments import SALT_BYTES, Attachment
+from quorumseal.rules.ceremony_state import EndReason, cases_of
+from quorumseal.rules.notes import TOKEN_FILE, Evidence, RequestNotes, require_readable
+from quorumseal.rules.state import LogState
+from quorumseal.system.settings import reading_settings
+from quorumseal.wire.messages import at_most, read_object
+from quorumseal.wire.v1.coordinator_pb2 import StartForJobRequest as SentAsk
+from quorumseal_addons.ci.job_resumption import JobResumer
+from quorumseal_addons.ci.oidc_token import (
+    IssuerKeys,
+    JobRequestParams,
+    check_token,
+    fetch_keys,
+    find_job,
+    open_token,
+)
+
+MAX_KEYS_AGE: Final = timedelta(minutes=1)
+"""Nor does any number of callers make it ask an issuer sooner."""
+
+
+def serve(host: SubscriberHost, stop: threading.Event) -> None:
+    with reading_settings(host.settings_file, "forges") as fields:
+        if not fields.names():
+            return
+        source = resolve_source(fields.text("job_key"), host.settings_file.parent)
+    key = open_key(source, bytes)
+    host.admit_jobs(OidcAdmission(host, key).admit)
+    JobResumer(host, key).follow(stop)
+
+
+class OidcAdmission:
+    """Checks a job's token, and only then reads its ask."""
+
+    def __init__(self, host: SubscriberHost, key: PrivateKey) -> None:
+        self._host, self._key = host, key
+        self._fetches: dict[str, tuple[datetime, asyncio.Task[IssuerKeys]]] = {}
+        self._one_at_a_time = threading.Lock()
+
+    async def admit(self, header: str, state: LogState) -> AdmittedJob:
+        if not (words := re.fullmatch(r"Job ([^ @]+)@([^ ]+) ([^ ]+)", header)):
+            raise QuorumsealError("caller.token")
+        product, version, token = check_name(words[1]), check_version(words[2]), words[3].encode()
+        keys = await self._fetch_keys(find_job(require_readable(state.terms), product).issuer)
+        push = open_token(token, keys, require_readable(state.terms), product, version, at=self._host.now())
+        start = partial(self._start, (product, version), token, keys, state)
+        return AdmittedJob(person=push.person, key=self._key.public, start=start)
+
+    async def _fetch_keys(self, issuer: str) -> IssuerKeys:
+        """All callers share one fetch, also one that fails; and none holds a thread while it waits."""
+        at = self._host.now()
+        if issuer not in self._fetches or at - self._fetches[issuer][0] >= MAX_KEYS_AGE:
+            self._fetches[issuer] = at, asyncio.create_task(asyncio.to_thread(fetch_keys, issuer))
+        _, fetch = self._fetches[issuer]
+        await asyncio.wait([fetch])
+        require(fetch.exception() is None, "job.issuer")
+        return fetch.result()
+
+    def _start(
+        self, release: tuple[str, str], token: bytes, keys: IssuerKeys, state: LogState, sent: SentAsk
+    ) -> None:
+        require(TOKEN_FILE not in sent.evidence, "request.name_twice", name=TOKEN_FILE)
+        files = {name: sent.evidence[name] for name in at_most(MAX_EVIDENCE_FILES, sorted(sent.evidence))}
+        ask = JobRequestParams(
+            product=release[0],
+            version=release[1],
+            artifacts=tuple(read_object(each, Subject) for each in at_most(MAX_ARTIFACTS, sent.artifacts)),
+            evidence={name: digest_of(data) for name, data in files.items()},
+            download=sent.download or None,
+        )
+        with self._one_at_a_time:
+            at = self._host.now()
+            person = check_token(token, keys, require_readable(state.terms), ask, at=at).person
+            if not self._is_asked(ask, token):
+                files[TOKEN_FILE] = token
+                attached = {name: Attachment.of(files[name], salt=os.urandom(SALT_BYTES)) for name in files}
+                request = _draft_request(ask, person, attached, state, at)
+                self._host.submit(sign_payload(write_payload(request), self._key), [*attached.values()])
+
+    def _is_asked(self, ask: JobRequestParams, token: bytes) -> bool:
+        """Whether it is open or approved.  Every member can read a token, so none opens a second request."""
+        with self._host.log() as (state, history):
+            cases, machines = (
+                cases_of(history, ask.product, ask.version),
+                require_readable(state.terms).job_machines,
+            )
+        for case in (each for each in reversed(cases) if each.request.signer in machines):
+            named = [
+                each.attachment for each in require_readable(case.notes).evidence if each.name == TOKEN_FILE
+            ]
+            for claims in (_read_claims(each.content) for each in self._host.attachments(named).values()):
+                if case.ending in (None, EndReason.COMMITTED) and claims["aud"] == ask.audience:
+                    return True
+                require(claims != _read_claims(token), "job.used", release=case.release)
+        return False
+
+
+def _read_claims(token: bytes) -> Any:
+    """Of a token that was checked.  Not its bytes tell it from others: a signature has several spellings."""
+    return json.loads(urlsafe_b64decode(token.split(b".")[1] + b"=="))
+
+
+def _draft_request(
+    ask: JobRequestParams, person: str, attached: Mapping[str, Attachment], state: LogState, at: datetime
+) -> Request:
+    deadline, expires = plan_times(
+        None, state.policy.find_rule(Action.RELEASE, ask.product), require_readable(state.terms), at=at
+    )
+    evidence = tuple(Evidence(name=name, attachment=each.digest) for name, each in attached.items())
+    return Request(
+        signer=find_job(require_readable(state.terms), ask.product).machine,
+        signed_at=at,
+        policy=state.policy.digest,
+        action=Action.RELEASE,
+        product=ask.product,
+        version=ask.version,
+        artifacts=ask.artifacts,
+        expires=expires,
+        waivers=frozenset(),
+        lifts=frozenset(),
+        on_behalf_of=person,
+        notes=RequestNotes(deadline=deadline, download=ask.download, evidence=evidence).to_json(),
+    )

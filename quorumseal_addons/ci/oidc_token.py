@@ -1,0 +1,165 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A forge's token says which job asked for exactly this release.  The coordinator and each agent check it."""
+
+import re
+from base64 import urlsafe_b64decode
+from collections.abc import Mapping
+from datetime import datetime, timedelta
+from typing import Final, TypeAlias
+
+from cryptography.exceptions import InvalidSignature
+from cryptography.hazmat.primitives.asymmetric.padding import PKCS1v15
+from cryptography.hazmat.primitives.asymmetric.rsa import RSAPublicKey, RSAPublicNumbers
+from cryptography.hazmat.primitives.hashes import SHA256
+
+from quorumseal.errors import FormatError, UserFacingError
+from quorumseal.frozen import Frozen, field
+from quorumseal.kernel.documents import Subject
+from quorumseal.proofs.strict_json.document import JsonValue, canonical_json, read_json
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.policy_settings import PolicySettings, TrustedCiJob
+from quorumseal.system.http_client import FetchLimits, HttpRequestError, fetch_pieces
+
+MAX_CLOCK_SKEW: Final = timedelta(minutes=2)
+MAX_KEYS_BYTES: Final = 256 << 10
+MAX_FETCH_SECONDS: Final = 10.0
+_TOKEN: Final = re.compile(rb"([\w-]{1,2000})\.([\w-]{1,12000})\.([\w-]{342,683})")
+"""The signature is that of a key with 2,048 to 4,096 bits."""
+_CLAIMS: Final = {
+    "github": ("repository_id", "event_name", "ref", "workflow_ref", "actor_id"),
+    "gitlab": ("project_id", "pipeline_source", "ref_path", "ci_config_ref_uri", "user_id"),
+}
+IssuerKeys: TypeAlias = Mapping[str, RSAPublicKey]
+"""By the names that tokens give them."""
+
+
+class JobRequestParams(Frozen):
+    """All that a job chooses of a request."""
+
+    product: str
+    version: str
+    artifacts: tuple[Subject, ...]
+    evidence: Mapping[str, str] = field(default_factory=dict)
+    """The digest of each file's content, by its name; without the token."""
+    download: str | None = None
+
+    @property
+    def audience(self) -> str:
+        """The forge signs this, and so the whole ask."""
+        artifacts: JsonValue = {each.name: each.to_json() for each in self.artifacts}
+        said: JsonValue = [self.product, self.version, artifacts, dict(self.evidence), self.download or ""]
+        return f"quorumseal:ask-1:{digest_of(canonical_json(said))}"
+
+
+class VerifiedTagPush(Frozen):
+    """What a token proves."""
+
+    person: str
+    commit: str
+    audience: str
+
+
+def find_job(terms: PolicySettings, product: str) -> TrustedCiJob:
+    if (job := terms.job_of(product)) is None:
+        raise _refusal("product", f"The policy lets no job ask for {product}")
+    return job
+
+
+def check_token(
+    token: bytes, keys: IssuerKeys, terms: PolicySettings, ask: JobRequestParams, *, at: datetime
+) -> VerifiedTagPush:
+    """``keys`` are those of the issuer that the terms name, and ``at`` is when the request opens."""
+    push = open_token(token, keys, terms, ask.product, ask.version, at=at)
+    if push.audience != ask.audience:
+        raise _refusal("aud", "The token was made for other files, evidence or addresses")
+    return push
+
+
+def open_token(
+    token: bytes, keys: IssuerKeys, terms: PolicySettings, product: str, version: str, *, at: datetime
+) -> VerifiedTagPush:
+    """Check all but the audience: the coordinator reads no ask of a stranger."""
+    job = find_job(terms, product)
+    repository, event, ref, workflow, account = _CLAIMS[job.forge]
+    tag = f"refs/tags/v{version}"
+    folder = f"{job.repository}/" if job.forge == "gitlab" else job.repository.partition("/")[2]
+    wanted = (
+        ("iss", job.issuer, "is of another issuer than the policy names"),
+        (repository, job.repository_id, "is of another repository than the policy names"),
+        (event, "push", "is of a job that no push started"),
+        (ref, tag, f"is not of the tag v{version}"),
+        (workflow, f"{folder}/{job.workflow}@{tag}", f"is of another workflow than {job.workflow}"),
+    )
+    try:
+        claims = _open_claims(token, keys)
+        for name, value, otherwise in wanted:
+            if claims.value(name) != value:
+                raise _refusal(name, f"The token {otherwise}")
+        start = max(claims.integer("iat"), claims.integer("nbf") if "nbf" in claims else 0)
+        skew = MAX_CLOCK_SKEW.total_seconds()
+        if not start - skew <= at.timestamp() < claims.integer("exp") + skew:
+            raise _refusal("exp", "The token was not valid at the time of the request", "Run the job again.")
+        number, commit, audience = claims.text(account), claims.text("sha"), claims.text("aud")
+    except (FormatError, ValueError):
+        raise _refusal("form", f"This is no token of a job at {job.host}") from None
+    if not re.fullmatch(r"[0-9]{1,20} [0-9a-f]{40,64}", f"{number} {commit}"):
+        raise _refusal("form", "The token names no account, or no commit")
+    for each in terms.accounts or ():
+        if (each.host, each.number) == (job.host, number):
+            return VerifiedTagPush(person=each.name, commit=commit, audience=audience)
+    reason = f"The token is of the account {number} at {job.host}, which is nobody's in the policy"
+    raise _refusal(account, reason)
+
+
+def fetch_keys(issuer: str) -> IssuerKeys:
+    """Ask the issuer that the policy names: neither a token nor the coordinator says where keys are."""
+
+    def stay_at_issuer(address: str, _: str | None) -> None:
+        if address.split("/")[:3] != issuer.split("/")[:3]:
+            raise HttpRequestError("it points to another server")
+
+    def fetch(address: str) -> FieldReader:
+        limits = FetchLimits(max_bytes=MAX_KEYS_BYTES, seconds=MAX_FETCH_SECONDS, check=stay_at_issuer)
+        return FieldReader(read_json(b"".join(each.data for each in fetch_pieces(address, limits))))
+
+    try:
+        listed = fetch(fetch(f"{issuer}/.well-known/openid-configuration").text("jwks_uri")).objects("keys")
+        return {each.text("kid"): _read_key(each) for each in listed if each.text("kty") == "RSA"}
+    except (HttpRequestError, FormatError, ValueError) as error:
+        why = error if isinstance(error, HttpRequestError) else "its answer is no list of keys"
+        reason = f"The keys of {issuer} cannot be fetched: {why}"
+        raise UserFacingError("job.issuer", reason, "Try again when it can be reached.") from None
+
+
+def _read_key(key: FieldReader) -> RSAPublicKey:
+    exponent, modulus = (int.from_bytes(_decode(key.text(name).encode())) for name in ("e", "n"))
+    return RSAPublicNumbers(exponent, modulus).public_key()
+
+
+def _open_claims(token: bytes, keys: IssuerKeys) -> FieldReader:
+    """The token chooses only among the issuer's keys: no algorithm, and no key of its own."""
+    if not (parts := _TOKEN.fullmatch(token)):
+        raise FormatError("expected three parts")
+    header = FieldReader(read_json(_decode(parts[1])))
+    header.require_constant("alg", "RS256")
+    if "crit" in header:
+        raise FormatError("expected no extension")
+    if (key := keys.get(header.text("kid"))) is None:
+        raise _refusal("kid", "The issuer does not list the token's key, or no longer", "Run the job again.")
+    try:
+        key.verify(_decode(parts[3]), token[: parts.end(2)], PKCS1v15(), SHA256())
+    except InvalidSignature:
+        raise _refusal("signature", "The issuer did not sign the token") from None
+    return FieldReader(read_json(_decode(parts[2])))
+
+
+def _decode(text: bytes) -> bytes:
+    return urlsafe_b64decode(text + b"=" * (-len(text) % 4))
+
+
+def _refusal(
+    cause: str, reason: str, next_step: str = "See what the policy allows: quorumseal policy show"
+) -> Exception:
+    """Of a coordinator's refusal, only the ``cause`` reaches the job."""
+    return UserFacingError("job.token", reason, next_step, facts={"cause": cause})

@@ -1,0 +1,152 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the coordinator tells the approval page, and takes from it.  Each function blocks."""
+
+from typing import Annotated, Final, TypeAlias
+
+from quorumseal.addon_api.passkeys import PasskeyHost
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.frozen import instant_text
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Approval
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.encodings import Base64, encode_base64
+from quorumseal.proofs.strict_json.document import JsonValue
+from quorumseal.proofs.strict_json.objects import Bounds, JsonObject
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.record.attachments import AttachmentSet
+from quorumseal.record.record import digests_to_read
+from quorumseal.record.requests import record_requests
+from quorumseal.rules import index_keys
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.ceremony_state import CeremonyState, cases_of
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.policies import load_policy
+from quorumseal.rules.proposals import open_enrolment
+from quorumseal.rules.state import LogState, case_of
+from quorumseal.rules.statements import find_decided_request
+from quorumseal.rules.validity import Validity, standing_of
+from quorumseal.wire.messages import read_object
+
+NOT_ASKED: Final = "phone.not_asked"
+"""Also for a request that is unknown: a stranger learns nothing."""
+_STANDINGS: Final = {
+    Validity.GOOD: "published",
+    Validity.PROVISIONAL: "published",
+    Validity.AWAITS_WITNESS: "approved",
+}
+
+TOO_LARGE: Final = "phone.too_large"
+MAX_BODY_VALUES: Final = 32
+"""The page sends a few fixed fields whose values are base64 strings, so an honest body has about ten."""
+MAX_ENROLLMENT_BYTES: Final = 8 << 10
+"""An enrollment names its own keys, so it must be parsed before its signatures can be verified."""
+
+Answer: TypeAlias = dict[str, JsonValue]
+
+
+class SignedSubmission(JsonObject):
+    """What the page sends."""
+
+    envelope: Envelope
+    attachments: Annotated[tuple[Base64, ...], Bounds(0, 2)]
+
+
+def read_request(host: PasskeyHost, page: str, request: str, name: str) -> Answer:
+    """Return signed bytes, which the page checks, and how it stands, which is the coordinator's word.
+
+    Only the links of messages have the digest of an open request.  Bundles make it public, so after the end
+    no attachment is given out.
+    """
+    with host.log() as (state, history):
+        case = _find_case(request, state, history)
+        keys = (key for each in case.ceremony.policy.signers if each.name == name for key in each.keys)
+        require(any(_is_of(page, key, state) for key in keys), NOT_ASKED)
+        cases = cases_of(history, case.request.product, case.request.version)
+        records = record_requests(cases, {}, state, history, AttachmentSet({}), at=host.now())
+        record = next(each for each in records if each.digest == request)
+        signed = load_policy(history, case.request.policy).signed
+        standing = "open" if record.is_open else _ending_of(case, host, state, history)
+    attachments = host.attachments(digests_to_read([case])) if record.is_open else {}
+    decisions = (
+        read_body(logged.entry, Envelope).to_json()
+        for logged, each in zip(case.chain[1:], case.ceremony.decisions, strict=False)
+        if not (isinstance(each.decision, Approval) and each.key.id in state.blocked)
+    )
+    return {
+        "root": encode_base64(signed.roots[-1].payload),
+        "policy": encode_base64(signed.policy.payload),
+        "request": read_body(case.chain[0].entry, Envelope).to_json(),
+        "decisions": [*decisions],
+        "attachments": {digest: encode_base64(each.data) for digest, each in attachments.items()},
+        "state": standing,
+        "until": instant_text(record.commits_at or record.deadline),
+        "ratifies": record.ratifies,
+        "missing": record.missing,
+        "awaits": [*record.awaits],
+    }
+
+
+def take_decision(host: PasskeyHost, page: str, body: bytes) -> Answer:
+    """Submit an approval or rejection that a passkey of the active policy has signed.
+
+    Anyone can call this, so the signature is verified before the payload is parsed.  A decision that is
+    already in the log does not reach the writer again, because anyone can copy one from a public bundle.
+    """
+    sent = _read_signed(body)
+    envelope = sent.envelope
+    with host.log() as (state, history):
+        signers = state.policy.signers_of(envelope) if len(envelope.signatures) == 1 else ()
+        require(any(_is_of(page, signer.key, state) for signer in signers), NOT_ASKED)
+        case = _find_case(find_decided_request(envelope.payload) or "", state, history)
+    if not case.has_decision(digest_of(envelope.payload)):
+        require(case.ending is None, "ceremony.ended", release=case.release)
+        host.submit(envelope, [Attachment(data=each) for each in sent.attachments])
+    return {}
+
+
+def check_invitation(host: PasskeyHost, key_id: str) -> Answer:
+    """So that a link that is over makes no passkey."""
+    host.check_invitation(key_id)
+    return {}
+
+
+def take_enrolment(host: PasskeyHost, body: bytes) -> Answer:
+    require(len(body) <= MAX_ENROLLMENT_BYTES, TOO_LARGE)
+    envelope = _read_signed(body).envelope
+    enrolment = open_enrolment(envelope)
+    require(enrolment.agent_key is None, "enrolment.keys")
+    try:
+        host.check_invitation(enrolment.voucher.id)  # no stranger gets as far as the writer
+    except QuorumsealError as refusal:
+        if refusal.code != "invitation.used":  # perhaps by this very passkey, and the answer was lost
+            raise
+    host.enrol(envelope)
+    return {}
+
+
+def _read_signed(body: bytes) -> SignedSubmission:
+    """Parse an unauthenticated request body.
+
+    The cost of strict JSON parsing depends on the number of values, far more than on the number of bytes.
+    Without this limit, a few requests per second would use up the CPU and keep vetoes from arriving.
+    """
+    require(sum(map(body.count, (b",", b"[", b"{"))) <= MAX_BODY_VALUES, TOO_LARGE)
+    return read_object(body, SignedSubmission)
+
+
+def _find_case(request: str, state: LogState, history: LogHistory) -> CeremonyState:
+    require(bool(history.find(index_keys.ceremony(request), newest=1)), NOT_ASKED)
+    return case_of(request, state, history)
+
+
+def _is_of(page: str, key: Key, state: LogState) -> bool:
+    return key.is_passkey and key.application == page and key.id not in state.blocked
+
+
+def _ending_of(case: CeremonyState, host: PasskeyHost, state: LogState, history: LogHistory) -> str:
+    if not case.is_committed:
+        return "ended"
+    if not case.request.action.releases:
+        return "stopping"
+    return _STANDINGS.get(standing_of(case, state, history, at=host.now()).condition, "stopped")

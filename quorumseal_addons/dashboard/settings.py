@@ -1,0 +1,84 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``[pages]`` of ``coordinator.toml``.  The manual explains each setting."""
+
+import re
+from ipaddress import ip_address
+from pathlib import Path
+from typing import Final
+
+from quorumseal.frozen import Frozen
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.system.settings import read_all_settings, reading_settings
+
+DEFAULT_LISTEN: Final = "127.0.0.1:7446"
+_HOST: Final = r"(?P<host>[a-z0-9_][a-z0-9_.-]{0,252}|\[[0-9a-f:.]{2,45}\])"
+_LISTEN: Final = re.compile(rf"{_HOST}:(?P<port>[0-9]{{1,5}})")
+_ORIGIN: Final = re.compile(rf"https?://{_HOST}(:[0-9]{{1,5}})?")
+
+
+class PagesSettings(Frozen):
+    """Where the pages listen, and what stands in front of them."""
+
+    listen: str = DEFAULT_LISTEN
+    """``HOST:PORT``, or the path of a socket."""
+    url: str = ""
+    """Their address in browsers, without a path; empty without a proxy."""
+    behind_sign_in: bool = False
+    """Only then do pages quote from files and reports: findings name open holes."""
+    approval_page: str = ""
+    """The origin of the page where people approve with a passkey; empty without one."""
+
+    @property
+    def hosts(self) -> frozenset[str]:
+        """The names by which a browser may ask."""
+        own = _host_in(_ORIGIN, self.url) or _host_in(_LISTEN, self.listen)
+        return frozenset({"localhost", "127.0.0.1", "::1", own}) - {""}
+
+
+def read_pages_settings(file: Path) -> PagesSettings | None:
+    """Return nothing without the table.  Unless a proxy is named, only this machine may reach the pages."""
+    if "pages" not in read_all_settings(file):  # an empty table counts
+        return None
+    with reading_settings(file, "pages") as fields:
+        url, approval_page = _origin(fields, "url"), _origin(fields, "approval_page")
+        behind_sign_in = "behind_sign_in" in fields and fields.flag("behind_sign_in")
+        if not url and (approval_page or behind_sign_in):
+            raise fields.invalid_field("url", "the address of the proxy in front of the pages")
+        if approval_page and _host_in(_ORIGIN, approval_page) == _host_in(_ORIGIN, url):
+            raise fields.invalid_field(
+                "approval_page", "another host name than in url, where you cannot write"
+            )
+        listen = _listen(fields, has_proxy=bool(url)) if "listen" in fields else DEFAULT_LISTEN
+        return PagesSettings(
+            listen=listen, url=url, behind_sign_in=behind_sign_in, approval_page=approval_page
+        )
+
+
+def _origin(fields: FieldReader, name: str) -> str:
+    if name not in fields:
+        return ""
+    text = fields.text(name).lower().removesuffix("/")
+    if not (host := _host_in(_ORIGIN, text)) or not (text.startswith("https:") or _is_local(host)):
+        raise fields.invalid_field(name, "https://HOST, without a path")
+    return text
+
+
+def _listen(fields: FieldReader, *, has_proxy: bool) -> str:
+    if (text := fields.text("listen")).startswith("/"):
+        return text
+    if not (found := _LISTEN.fullmatch(text.lower())) or int(found["port"]) > 0xFFFF:
+        raise fields.invalid_field("listen", "HOST:PORT, or the path of a socket")
+    if not has_proxy and not _is_local(found["host"].strip("[]")):
+        raise fields.invalid_field("listen", "127.0.0.1:PORT, unless url names a proxy that checks who reads")
+    return text.lower()
+
+
+def _host_in(pattern: re.Pattern[str], text: str) -> str:
+    return found["host"].strip("[]") if (found := pattern.fullmatch(text)) else ""
+
+
+def _is_local(host: str) -> bool:
+    try:
+        return ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"

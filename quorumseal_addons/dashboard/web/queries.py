@@ -1,0 +1,135 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Finds the records of a page in the log.  No page reads more than a bounded part of it."""
+
+import re
+from bisect import bisect_left
+from collections.abc import Iterable, Iterator
+from datetime import UTC, datetime, timedelta
+from itertools import islice
+from typing import Final, TypeAlias
+
+from quorumseal.addon_api.host import AddOnHost
+from quorumseal.errors import require
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.documents import read_payload
+from quorumseal.kernel.entries import read_body
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.record.record import ReleaseRecord, digests_to_read, make_record
+from quorumseal.rules import index_keys
+from quorumseal.rules.ceremony_state import cases_of, newest_releases
+from quorumseal.rules.log_store import LogHistory, StoredEntry
+from quorumseal.rules.state import LogState
+
+NOT_FOUND: Final = "pages.not_found"
+MAX_RELEASES: Final = 300
+"""On one page."""
+_BREAK_GLASS_OWES: Final = timedelta(days=92)
+_MAX_BREAK_GLASS: Final = 20
+
+_Name: TypeAlias = tuple[str, str]
+
+
+class Month(Frozen):
+    """In UTC."""
+
+    start: datetime
+
+    @classmethod
+    def of(cls, at: datetime) -> "Month":
+        return cls(start=datetime(at.year, at.month, 1, tzinfo=UTC))
+
+    @classmethod
+    def read(cls, text: str) -> "Month":
+        require(re.fullmatch(r"2[0-9]{3}-(0[1-9]|1[0-2])", text) is not None, NOT_FOUND)
+        return cls.of(datetime.fromisoformat(f"{text}-01T00:00Z"))
+
+    @property
+    def next(self) -> "Month":
+        return Month.of(self.start + timedelta(days=31))
+
+    @property
+    def previous(self) -> "Month":
+        return Month.of(self.start - timedelta(days=1))
+
+    @property
+    def name(self) -> str:
+        return f"{self.start:%Y-%m}"
+
+    def has(self, at: datetime) -> bool:
+        return self.start <= at < self.next.start
+
+
+class LogSnapshot:
+    """One moment of the log."""
+
+    def __init__(self, host: AddOnHost, state: LogState, history: LogHistory, *, at: datetime) -> None:
+        self._host, self.state, self.history, self.at = host, state, history, at
+
+    def records(self, names: Iterable[_Name]) -> Iterator[ReleaseRecord]:
+        """Yield that of each release which is there, once."""
+        for product, version in islice(dict.fromkeys(names), MAX_RELEASES):
+            if cases := cases_of(self.history, product, version):
+                attachments = self._host.attachments(digests_to_read(cases))
+                yield make_record(cases, self.state, self.history, attachments, at=self.at)
+
+    def waiting(self) -> Iterator[ReleaseRecord]:
+        """Yield what is open, lacks a witness, or was released by break-glass lately."""
+        broken = (
+            each.entry.ceremony or ""
+            for product in self._products()
+            for each in self.history.find(index_keys.break_glass(product), newest=_MAX_BREAK_GLASS)
+            if self.at - each.entry.at < _BREAK_GLASS_OWES
+        )
+        unwitnessed = (each.request for each in self.state.witnessing.commits)
+        asked = ((each.request.product, each.request.version) for each in self.state.open.values())
+        return self.records((*asked, *map(self._name_of, (*broken, *unwitnessed))))
+
+    def first_month(self) -> Month:
+        return Month.of(self.history.find(index_keys.LOGS)[0].entry.at)
+
+    def newest_month(self) -> Month:
+        """Return the last in which anything was approved."""
+        newest = self.history.find(index_keys.COMMITS, newest=1)
+        return Month.of(newest[0].entry.at if newest else self.at)
+
+    def month(self, month: Month) -> tuple[list[ReleaseRecord], bool]:
+        """Return the releases with a commit or their first request in a month, and whether these are all."""
+        found = [self._within(label, month) for label in (index_keys.COMMITS, index_keys.releases())]
+        logged = sorted((*found[0], *found[1]), key=lambda each: -each.position)
+        names = dict.fromkeys(map(self._name_of, dict.fromkeys(each.entry.ceremony or "" for each in logged)))
+        return list(self.records(names)), max(len(names), *map(len, found)) <= MAX_RELEASES
+
+    def search(self, text: str) -> Iterator[ReleaseRecord]:
+        """Yield a release that is named exactly; else those of the newest that have each word."""
+        words = text.replace("@", " ").split()[:4]
+        if len(words) == 2 and self.history.find(index_keys.requests(words[0], words[1]), newest=1):
+            yield from self.records([(words[0], words[1])])
+            return
+        product = next((each for each in words if each in self._products()), None)
+        newest = newest_releases(self.history, MAX_RELEASES, product=product) if words else []
+        for record in self.records((product, version) for _, product, version in newest):
+            people = (each.who or "" for each in record.timeline)
+            files = (f"{file.name} {file.digest}" for each in record.requests for file in each.files)
+            said = " ".join((record.product, record.version, *people, *files)).lower()
+            if all(each.lower() in said for each in words):
+                yield record
+
+    def _products(self) -> list[str]:
+        return sorted({each for rule in self.state.policy.rules for each in rule.products})
+
+    def _name_of(self, request: str) -> _Name:
+        first = self.history.find(index_keys.statement(request), newest=1)[0]
+        asked = read_payload(read_body(first.entry, Envelope).payload, Request)
+        return asked.product, asked.version
+
+    def _within(self, label: str, month: Month) -> list[StoredEntry]:
+        """Return the newest, and one too many if there are more.  The log's times never go back."""
+
+        def is_later(position: int) -> bool:
+            last = self.history.find(label, newest=1, before=position + 1)
+            return bool(last) and last[0].entry.at >= month.next.start
+
+        end = bisect_left(range(self.state.size), True, key=is_later)
+        found = self.history.find(label, newest=MAX_RELEASES + 1, before=end)
+        return [each for each in found if month.has(each.entry.at)]

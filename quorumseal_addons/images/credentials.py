@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Find the user's login for a registry where docker, podman and oras store it."""
+
+import json
+import os
+import re
+import subprocess
+from base64 import b64decode
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any, Final
+
+from quorumseal.artifacts.image_errors import ImageError
+from quorumseal.frozen import Frozen, field
+
+_MAX_LOGIN_BYTES: Final = 1 << 20
+_HELPER: Final = re.compile(r"[A-Za-z0-9._-]{1,64}")
+_SECONDS: Final = 30
+_HUB: Final = {"docker.io": "https://index.docker.io/v1/"}
+_TOKEN: Final = "<token>"  # noqa: S105 - what helpers say in place of a name
+
+
+class RegistryCredentials(Frozen):
+    """A name with its password, or a token that stands for both."""
+
+    user: str = field(repr=False, default="")
+    password: str = field(repr=False, default="")
+    token: str = field(repr=False, default="")
+
+
+def find_login(host: str, *, environment: Mapping[str, str] = os.environ) -> RegistryCredentials | None:
+    """Return the login for a registry, or None if the user has not logged in there."""
+    names = [_HUB[host]] if host in _HUB else [host, f"https://{host}"]
+    for file in _login_files(environment):
+        for name in names:
+            if login := _read_login(file, name):
+                return login
+    return None
+
+
+def _login_files(environment: Mapping[str, str]) -> Iterator[Path]:
+    """Yield the files that may hold logins, first the one that the environment names."""
+    if named := environment.get("REGISTRY_AUTH_FILE"):
+        yield Path(named)
+    yield Path(environment.get("DOCKER_CONFIG") or Path.home() / ".docker") / "config.json"
+    if runtime := environment.get("XDG_RUNTIME_DIR"):
+        yield Path(runtime) / "containers/auth.json"
+
+
+def _read_login(file: Path, name: str) -> RegistryCredentials | None:
+    try:
+        with file.open("rb") as opened:
+            config = json.loads(opened.read(_MAX_LOGIN_BYTES))
+        helper = config.get("credHelpers", {}).get(name) or config.get("credsStore")
+        if helper and (found := _run_helper(str(helper), name)):
+            return found
+        entry = config.get("auths", {}).get(name, {})
+        if token := entry.get("identitytoken"):
+            return RegistryCredentials(token=str(token))
+        user, colon, password = b64decode(entry.get("auth", "")).decode().partition(":")
+    except FileNotFoundError:
+        return None
+    except (OSError, ValueError, AttributeError, TypeError):
+        raise ImageError("image.login", f"{file} is no file of logins that can be read") from None
+    return RegistryCredentials(user=user, password=password) if colon else None
+
+
+def _run_helper(helper: str, name: str) -> RegistryCredentials | None:
+    """Return the login that a credential helper has, if any."""
+    if not _HELPER.fullmatch(helper):
+        raise ValueError("no name of a credential helper")
+    program = f"docker-credential-{helper}"
+    try:
+        asked = subprocess.run(  # noqa: S603 - named by the user's own file of logins
+            [program, "get"], input=name.encode(), capture_output=True, timeout=_SECONDS, check=False
+        )
+        if asked.returncode:
+            return None
+        said: dict[str, Any] = json.loads(asked.stdout)
+        user, secret = str(said["Username"]), str(said["Secret"])
+    except (OSError, ValueError, LookupError, TypeError, subprocess.TimeoutExpired):
+        raise ImageError(
+            "image.login",
+            f"{program} does not say who you are at {name}",
+            "Your file of logins names it: see that it runs, or log in without it.",
+        ) from None
+    return (
+        RegistryCredentials(token=secret)
+        if user == _TOKEN
+        else RegistryCredentials(user=user, password=secret)
+    )

@@ -1,0 +1,81 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The child process of ``quorumseal.addon_api.images``: what a tag names now, and how that image runs."""
+
+import sys
+import time
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import Final
+
+from quorumseal.addon_api.images import (
+    MAX_DESCRIPTION_SECONDS,
+    ImageDescription,
+    ImageDescriptions,
+    ImageLookupFailure,
+    ImageQueries,
+    ImageQuery,
+)
+from quorumseal.artifacts.image_errors import ImageError
+from quorumseal.artifacts.image_parser import Image
+from quorumseal.errors import FormatError
+from quorumseal.kernel.documents import read_file, write_file
+from quorumseal.proofs.strict_json.values import check_artifact_name
+from quorumseal.record.findings import MAX_QUOTES, Finding, arrange_findings
+from quorumseal.record.severity import Severity
+from quorumseal_addons.images.image import describe_image, inspect_image, requested_image
+from quorumseal_addons.images.reference import ImageReference, read_reference
+from quorumseal_addons.images.registry import Allowlist, Repository
+
+_MAX_SECONDS_PER_IMAGE: Final = 10.0
+_MAX_LINES_PER_PLATFORM: Final = 4 * MAX_QUOTES
+
+
+def describe_all(wanted: Sequence[ImageQuery]) -> Iterator[ImageDescription]:
+    """An image is called by its path; where two share that, by registry and path."""
+    end, paths = time.monotonic() + MAX_DESCRIPTION_SECONDS, Counter[str]()
+    for each in wanted:
+        with suppress(ImageError):
+            paths[read_reference(each.address).repository] += 1
+    for each in wanted:
+        try:
+            reference = read_reference(each.address)
+            name = reference.full_path if paths[reference.repository] > 1 else reference.repository
+            seconds = min(max(end - time.monotonic(), 0), _MAX_SECONDS_PER_IMAGE)
+            allowlist = None if each.fetch is None else Allowlist(prefixes=each.fetch)
+            yield _describe(reference, allowlist, each.name or name, each.before, seconds)
+        except ImageError as error:
+            trouble = ImageLookupFailure(code=error.code, reason=error.reason, next_step=error.next_step)
+            yield ImageDescription(trouble=trouble)
+
+
+def _describe(
+    reference: ImageReference, allowlist: Allowlist | None, name: str, before: str | None, seconds: float
+) -> ImageDescription:
+    repository, earlier = Repository(reference, allowlist=allowlist, seconds=seconds), None
+    image = inspect_image(repository, reference.wanted)
+    artifacts = requested_image(reference, image, name).subjects
+    try:
+        for each in artifacts:
+            check_artifact_name(each.name).encode()
+    except (FormatError, UnicodeError):
+        raise ImageError("image.malformed", "one of its platforms has a name that no system has") from None
+    if before and before != image.digest:
+        with suppress(ImageError):  # registries delete old images; then all of it is described
+            earlier = inspect_image(repository, before)
+    return ImageDescription(artifacts=artifacts, findings=arrange_findings(_findings(name, image, earlier)))
+
+
+def _findings(name: str, image: Image, earlier: Image | None) -> Iterator[Finding]:
+    for heading, lines in describe_image(image, earlier):
+        if (more := len(lines) - _MAX_LINES_PER_PLATFORM + 1) > 1:
+            lines[-more:] = [f"and {more} more"]
+        for start in range(0, len(lines) or 1, MAX_QUOTES):
+            says = f"{name}, {heading.partition(':')[0]}, further" if start else f"{name}, {heading}"
+            quotes = tuple(lines[start : start + MAX_QUOTES])
+            yield Finding(code="image", mark=Severity.FACT, says=says, quotes=quotes)
+
+
+if __name__ == "__main__":
+    asked = read_file(sys.stdin.buffer.read(), ImageQueries)
+    sys.stdout.buffer.write(write_file(ImageDescriptions(images=tuple(describe_all(asked.images)))))

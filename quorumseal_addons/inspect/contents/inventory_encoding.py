@@ -1,0 +1,156 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The compact written form of an inventory: an agent keeps it, and a reading process answers with it.
+
+A packed head line, then one record for each string and file.  An attacker may have written it, so its reader
+is small, takes a bounded amount of memory, and accepts one way to write each inventory.
+"""
+
+import struct
+import zlib
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Final
+
+from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory
+
+MAX_WRITTEN_BYTES: Final = 32 << 20
+"""Unpacked.  It has room for all that ``unpacking.Budget`` allows."""
+_MARK: Final = b"quorumseal inventory 3\n"
+_COUNT: Final = struct.Struct(">I")
+_FILE: Final = struct.Struct(">QIB32s20s")
+_IS_PROGRAM, _IS_SET_UID, _HAS_HIDDEN_TEXT, _HAS_GIT_DIGEST = 1, 2, 4, 8
+_ALL_FLAGS: Final = 15
+_MAX_LINE: Final = 0xFFFFFFFF
+
+
+def write_inventory(inventory: Inventory) -> bytes:
+    """Return an inventory in its written form."""
+    return zlib.compress(_MARK + b"".join(_write_parts(inventory)), 1)
+
+
+def _write_parts(inventory: Inventory) -> Iterator[bytes]:
+    yield from map(_write_text, (inventory.format, inventory.incomplete, inventory.top_folder))
+    for texts in (inventory.texts, inventory.settings, inventory.folders):
+        yield _COUNT.pack(len(texts))
+        for name in sorted(texts):
+            yield _write_text(name) + _write_text(texts[name])
+    for names in (
+        inventory.outside,
+        inventory.duplicates,
+        inventory.misleading,
+        inventory.unread,
+        inventory.addresses,
+        inventory.abilities,
+    ):
+        yield _COUNT.pack(len(names))
+        yield from map(_write_text, sorted(names))
+    yield _COUNT.pack(len(inventory.files))
+    for name in sorted(inventory.files):
+        yield _write_text(name) + _write_file(inventory.files[name])
+
+
+def _write_text(text: str) -> bytes:
+    data = text.encode()
+    return _COUNT.pack(len(data)) + data
+
+
+def _write_file(file: ContainedFile) -> bytes:
+    flags = file.is_program * _IS_PROGRAM | file.is_set_uid * _IS_SET_UID
+    flags |= file.has_hidden_text * _HAS_HIDDEN_TEXT | bool(file.git_digest) * _HAS_GIT_DIGEST
+    digests = bytes.fromhex(file.digest), bytes.fromhex(file.git_digest)
+    numbers = _FILE.pack(file.size, min(file.longest_line, _MAX_LINE), flags, *digests)
+    return numbers + _write_text(file.link) + _write_text(file.mode)
+
+
+def read_inventory_bytes(data: bytes) -> Inventory:
+    """Return a written inventory; raise ``ValueError`` if it is damaged."""
+    try:
+        reader = _Reader(_inflate(data))
+        inventory = reader.read_inventory()
+    except (struct.error, zlib.error, UnicodeDecodeError) as error:
+        raise ValueError(f"the inventory is damaged: {error}") from None
+    if not reader.is_at_end:
+        raise ValueError("the inventory is damaged: something follows its end")
+    return inventory
+
+
+def _inflate(data: bytes) -> bytes:
+    inflater = zlib.decompressobj()
+    unpacked = inflater.decompress(data, MAX_WRITTEN_BYTES)
+    if not inflater.eof or inflater.unused_data or not unpacked.startswith(_MARK):
+        raise ValueError("the inventory is damaged or too large")
+    return unpacked
+
+
+class _Reader:
+    """Reads one record after another."""
+
+    def __init__(self, data: bytes) -> None:
+        self._data, self._at = data, len(_MARK)
+
+    @property
+    def is_at_end(self) -> bool:
+        return self._at == len(self._data)
+
+    def read_inventory(self) -> Inventory:
+        format_, incomplete, top_folder = (
+            ArchiveFormat(self._read_text()),
+            self._read_text(),
+            self._read_text(),
+        )
+        texts, settings, folders = self._read_texts(), self._read_texts(), self._read_texts()
+        lists = [tuple(self._read_names()) for _ in range(6)]
+        outside, duplicates, misleading, unread, addresses, abilities = lists
+        return Inventory(
+            format=format_,
+            files={name: self._read_file() for name in self._read_names()},
+            folders=folders,
+            top_folder=top_folder,
+            texts=texts,
+            addresses=frozenset(addresses),
+            abilities=frozenset(abilities),
+            settings=settings,
+            outside=outside,
+            duplicates=duplicates,
+            misleading=misleading,
+            unread=unread,
+            incomplete=incomplete,
+        )
+
+    def _read_texts(self) -> Mapping[str, str]:
+        return {name: self._read_text() for name in self._read_names()}
+
+    def _read_names(self) -> Iterable[str]:
+        """Yield the names of a table, in order.  The caller reads the value of each before the next."""
+        (count,) = _COUNT.unpack_from(self._data, self._at)
+        self._at += _COUNT.size
+        before = None
+        for _ in range(count):
+            name = self._read_text()
+            if before is not None and name <= before:
+                raise ValueError("the inventory is damaged: its names are not in order")
+            yield (before := name)
+
+    def _read_text(self) -> str:
+        (length,) = _COUNT.unpack_from(self._data, self._at)
+        start = self._at + _COUNT.size
+        self._at = start + length
+        if self._at > len(self._data):
+            raise ValueError("the inventory is cut off")
+        return self._data[start : self._at].decode()
+
+    def _read_file(self) -> ContainedFile:
+        size, longest_line, flags, digest, git_digest = _FILE.unpack_from(self._data, self._at)
+        self._at += _FILE.size
+        if flags > _ALL_FLAGS or (any(git_digest) and not flags & _HAS_GIT_DIGEST):
+            raise ValueError("the inventory is damaged: a file has the wrong flags")
+        return ContainedFile(
+            size=size,
+            digest=digest.hex(),
+            git_digest=git_digest.hex() if flags & _HAS_GIT_DIGEST else "",
+            is_program=bool(flags & _IS_PROGRAM),
+            is_set_uid=bool(flags & _IS_SET_UID),
+            longest_line=longest_line,
+            has_hidden_text=bool(flags & _HAS_HIDDEN_TEXT),
+            link=self._read_text(),
+            mode=self._read_text(),
+        )

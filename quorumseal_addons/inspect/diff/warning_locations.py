@@ -1,0 +1,62 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Where a warning points: to the files that its quotes name, and to new lines with all words of a quote."""
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable
+from typing import Final
+
+from quorumseal.frozen import replace
+from quorumseal.record.findings import Finding
+from quorumseal_addons.inspect.diff.model import DiffLine
+from quorumseal_addons.inspect.findings import warning
+from quorumseal_addons.inspect.formats.installed_names import is_misleading
+from quorumseal_addons.inspect.formats.source_code import find_abilities
+
+HIDDEN_CHARACTERS: Final = warning("hidden-characters", "A new line has characters that no screen shows")
+_WORD: Final = re.compile(r"\w+")
+_MAX_SOUGHT_QUOTES: Final = 20
+"""Of each warning.  It is only a help: all warnings stand above the files, too."""
+
+
+class WarningLocations:
+    """The warnings about one artifact, without their quotes."""
+
+    def __init__(self, findings: Iterable[Finding], names: Iterable[str]) -> None:
+        self._by_name = {name: list[Finding]() for name in names}
+        self._by_word = defaultdict[str, list[tuple[set[str], Finding]]](list)
+        self._by_ability = dict[str, Finding]()
+        for finding in (each for each in findings if each.is_warning):
+            bare = replace(finding, quotes=())
+            for number, quote in enumerate(finding.quotes):
+                parts = {
+                    quote,
+                    quote.partition(": ")[0],
+                    *(each.removeprefix("./") for each in quote.split()),
+                }
+                for name in parts & self._by_name.keys():
+                    self._by_name[name].append(bare)
+                words = set(_WORD.findall(quote.lower()))
+                if finding.code == "new-ability":
+                    self._by_ability[quote] = bare
+                elif words and number < _MAX_SOUGHT_QUOTES and quote not in self._by_name:
+                    self._by_word[max(sorted(words), key=len)].append((words, bare))
+
+    def naming(self, name: str) -> list[Finding]:
+        return self._by_name[name]
+
+    def point_to(self, line: DiffLine) -> DiffLine:
+        """Return a line with its warnings."""
+        if line.sign != "+":
+            return line
+        words = set(_WORD.findall(line.text.lower())) if self._by_word else set()
+        found = [
+            each for word in sorted(words) for sought, each in self._by_word.get(word, ()) if sought <= words
+        ]
+        if self._by_ability:
+            abilities = find_abilities(line.text.encode(errors="replace"), ())
+            found += [each for ability, each in self._by_ability.items() if ability in abilities]
+        text = line.text.removeprefix("\ufeff") if line.number == 1 else line.text
+        if is_misleading(text.removesuffix("\n").removesuffix("\r").replace("\t", "").replace("\f", "")):
+            found.append(HIDDEN_CHARACTERS)
+        return replace(line, warnings=tuple(dict.fromkeys(found))) if found else line

@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The forms of JSON that this program reads, known by their content: names can deceive."""
+
+from collections.abc import Callable
+from typing import Final
+
+from quorumseal_addons.inspect.evidence.json_reader import JsonNode, UnreadableEvidenceError
+from quorumseal_addons.inspect.evidence.openvex import read_openvex
+from quorumseal_addons.inspect.evidence.report import EvidenceKind, EvidenceReport
+from quorumseal_addons.inspect.evidence.sbom import read_cyclonedx, read_npm_lock, read_spdx
+from quorumseal_addons.inspect.evidence.vulnerability_scans import read_grype, read_sarif, read_trivy
+
+OTHER_FORM: Final = EvidenceReport(topic=EvidenceKind.OTHER, text="in no form that this program reads")
+
+
+_FORMS: Final[tuple[tuple[Callable[[JsonNode], bool], Callable[[JsonNode], EvidenceReport]], ...]] = (
+    (lambda document: document.begins("bomFormat", "CycloneDX"), read_cyclonedx),
+    (lambda document: document.begins("spdxVersion", "SPDX-2"), read_spdx),
+    (lambda document: document.begins("@context", "https://openvex.dev/"), read_openvex),
+    (lambda document: "runs" in document and document.begins("version", "2.1"), read_sarif),
+    (lambda document: "matches" in document and "source" in document, read_grype),
+    (lambda document: "SchemaVersion" in document and "ArtifactType" in document, read_trivy),
+    (lambda document: "lockfileVersion" in document, read_npm_lock),
+)
+
+
+def read_form(document: JsonNode) -> EvidenceReport:
+    readers = [read for is_form, read in _FORMS if is_form(document)]
+    if len(readers) > 1:
+        raise UnreadableEvidenceError("it can be read as two different reports")
+    return readers[0](document) if readers else OTHER_FORM

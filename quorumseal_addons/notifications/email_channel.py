@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Mail through one SMTP server."""
+
+import re
+import smtplib
+import socket
+import textwrap
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import closing, suppress
+from datetime import datetime
+from email.message import EmailMessage
+from email.policy import SMTP
+from email.utils import format_datetime
+from enum import StrEnum
+from typing import Final
+
+from quorumseal.frozen import Frozen, field
+from quorumseal.system.http_client import HttpClient, HttpRequestError, failure_text, tls_context
+from quorumseal_addons.notifications.notification import DeliveryError, Message
+
+ADDRESS: Final = re.compile(
+    r"[A-Za-z0-9.!#$%&'*+/=?^_`{|}~-]{1,64}@[A-Za-z0-9](?:[A-Za-z0-9.-]{0,252}[A-Za-z0-9])?"
+)
+_COLUMNS: Final = 76
+_UNFOLDED: Final = SMTP.clone(max_line_length=998)
+"""Or a long link would be encoded, and a long id with it."""
+
+
+class SmtpSecurity(StrEnum):
+    """How the connection to the server is protected."""
+
+    STARTTLS = "starttls"
+    TLS = "tls"
+    PLAIN = "plain"
+    """For a server on this machine, and never with a password."""
+
+
+class EmailChannel(Frozen):
+    """A mail server, and the address of each person."""
+
+    host: str
+    port: int
+    security: SmtpSecurity
+    sender: str
+    login: tuple[str, str] | None = field(repr=False)
+    mailboxes: Mapping[str, str]
+    client: HttpClient
+
+    @property
+    def is_personal(self) -> bool:
+        return True
+
+    def reaches(self, name: str) -> bool:
+        return name in self.mailboxes
+
+    def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
+        return [(each,) for each in names]
+
+    def deliver(self, message: Message, *, at: datetime) -> None:
+        (name,) = message.to
+        mail = _write_mail(message, self.sender, self.mailboxes[name], at)
+        try:
+            with self.client.open_socket(self.host, self.port) as connected:
+                self._send(connected, mail, self.mailboxes[name])
+        except smtplib.SMTPRecipientsRefused as error:
+            code = max(code for code, _ in error.recipients.values())
+            raise DeliveryError(f"the mail server refuses {name}'s address with {code}") from None
+        except smtplib.SMTPDataError as error:
+            raise DeliveryError(f"the mail server refuses {name}'s mail with {error.smtp_code}") from None
+        except smtplib.SMTPResponseException as error:
+            raise DeliveryError(f"the mail server answers {error.smtp_code}", is_down=True) from None
+        except smtplib.SMTPException as error:  # its text may be the server's
+            raise DeliveryError(f"no mail is sent ({type(error).__name__})", is_down=True) from None
+        except (OSError, HttpRequestError, ValueError) as error:  # the last: a challenge that is no base64
+            raise DeliveryError(f"no mail is sent ({failure_text(error)})", is_down=True) from None
+
+    def _send(self, connected: socket.socket, mail: EmailMessage, mailbox: str) -> None:
+        if self.security is SmtpSecurity.TLS:
+            tls = self.client.tls or tls_context(None)
+            connected = tls.wrap_socket(connected, server_hostname=self.host)
+        with closing(_Smtp(connected, self.host, self.port)) as client:
+            if self.security is SmtpSecurity.STARTTLS:
+                client.starttls(context=self.client.tls or tls_context(None))
+            if self.login is not None:
+                client.login(*self.login)
+            client.send_message(mail, self.sender, [mailbox])
+            with suppress(OSError):  # the server has the mail already
+                client.quit()
+
+
+class _Smtp(smtplib.SMTP):
+    """An SMTP client on an open socket."""
+
+    def __init__(self, connected: socket.socket, host: str, port: int) -> None:
+        self._connected = connected
+        name = socket.gethostname()  # smtplib would ask a name server, which can take seconds
+        literal = f"[{connected.getsockname()[0]}]"
+        super().__init__(host, port, local_hostname=name if "." in name else literal)
+
+    def _get_socket(self, *_: object) -> socket.socket:
+        return self._connected
+
+
+def _write_mail(message: Message, sender: str, mailbox: str, at: datetime) -> EmailMessage:
+    mail, domain = EmailMessage(policy=_UNFOLDED), sender.rpartition("@")[2]
+    mail["From"], mail["To"] = sender, mailbox
+    mail["Subject"] = message.subject  # no prefix: a locked phone shows 60 characters
+    mail["Date"] = format_datetime(at)
+    mail["Message-ID"] = f"<{message.id}@{domain}>"
+    mail["List-Id"] = f"<quorumseal.{domain}>"
+    mail["Auto-Submitted"] = "auto-generated"
+    mail["Quorumseal-Kind"] = message.notification.kind
+    lines = "\n\n".join(message.notification.paragraphs).split("\n")
+    text = "\n".join(textwrap.fill(each, _COLUMNS, break_on_hyphens=False) for each in lines)
+    parts = (text, message.command and f"    {message.command}", message.link)
+    mail.set_content("\n\n".join(filter(None, parts)) + "\n")
+    return mail

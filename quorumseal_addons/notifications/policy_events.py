@@ -1,0 +1,170 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What there is to say about the policy: it is new, it will expire, or the root must sign the next."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime, timedelta
+from typing import Final
+
+from quorumseal.rules import index_keys
+from quorumseal.rules.key_blocks import keys_of
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.policies import LoggedPolicy
+from quorumseal.rules.policy_settings import unblocks_of
+from quorumseal.rules.proposals import Proposal, awaited_signers
+from quorumseal.rules.renewal import find_backlog
+from quorumseal.rules.state import LogState
+from quorumseal.terminal.formatting import count_text, names_text
+from quorumseal.terminal.times import day_text, time_text
+from quorumseal_addons.notifications.notification import Notification, everybody, members
+from quorumseal_addons.notifications.reminders import find_calendar, in_working_time
+
+WARNING_DAYS: Final = (60, 30, 7, 1)
+"""So long before a policy expires."""
+_MAX_LISTED_RELEASES: Final = 10
+_BACKLOG_MESSAGES: Final = {
+    "resume": (
+        "Resume {} after a policy change",
+        "One command resumes all of your requests.",
+        "quorumseal start --again",
+        timedelta(0),
+    ),
+    "rerun-job": (
+        "Rerun the CI jobs of {} after a policy change",
+        "The coordinator could not resume these requests, so their CI jobs must run again.",
+        "",
+        timedelta(minutes=1),
+    ),
+    "renew": (
+        "Renew your approval of {} after a policy change",
+        "The requests are open again. One command renews your approvals without a second review.",
+        "quorumseal approve --again",
+        timedelta(minutes=1),
+    ),
+}
+"""Subject, advice, command, and delay. The delay lets a whole batch of requests be resumed first."""
+
+
+def draw_policy_news(
+    state: LogState, history: LogHistory, proposals: Sequence[Proposal], *, at: datetime
+) -> Iterator[Notification]:
+    yield from _draw_blocks(state, history)
+    yield from _draw_adoption(state, history)
+    yield from _draw_backlog(state, history, at)
+    yield from (
+        _ask_root(each, state, at) for each in proposals if each.policy.history == state.policy.lineage
+    )
+    yield from _draw_expiry(state, at)
+
+
+def _draw_blocks(state: LogState, history: LogHistory) -> Iterator[Notification]:
+    for logged in history.find(index_keys.BLOCKS, newest=1) if state.blocked else ():
+        for name in sorted(members(state) | {each.name for each in state.policy.signers}):
+            if blocked := keys_of(name, state.policy, state.root) & state.blocked:
+                yield Notification(
+                    kind="key-blocked",
+                    about=" ".join(sorted(blocked)),
+                    at=logged.entry.at,
+                    to=everybody(state),
+                    subject=f"A key of {name} is blocked",
+                    paragraphs=(
+                        "Its approvals of open requests do not count. The root must revoke or unblock it.",
+                    ),
+                    command="quorumseal policy show",
+                )
+
+
+def _draw_adoption(state: LogState, history: LogHistory) -> Iterator[Notification]:
+    *earlier, newest = history.find(index_keys.POLICIES, newest=2)
+    for before in earlier:
+        old = LoggedPolicy.of(before.position, before.entry).policy
+        said = f"The root has signed it. It holds until {day_text(state.policy.expires)}."
+        if old.revoked_keys != state.policy.revoked_keys:
+            said += "\nIt revokes keys. Releases that need one of them may count no more."
+        if unblocks_of(state.policy):
+            said += "\nIt unblocks keys, so whoever has those keys can sign again."
+        yield Notification(
+            kind="policy",
+            about=state.policy.digest,
+            at=newest.entry.at,
+            to=everybody(state),
+            subject=f"{state.root.organisation} has a new policy",
+            paragraphs=(said,),
+            command="quorumseal policy show",
+        )
+
+
+def _draw_backlog(state: LogState, history: LogHistory, at: datetime) -> Iterator[Notification]:
+    """Each person gets one message about all of their interrupted requests, instead of one per request."""
+    backlog = find_backlog(state, history, at=at)
+    for kind, cases_by_person in (
+        ("resume", backlog.to_resume),
+        ("rerun-job", backlog.to_rerun),
+        ("renew", backlog.to_renew),
+    ):
+        subject, advice, command, delay = _BACKLOG_MESSAGES[kind]
+        for name, cases in cases_by_person.items():
+            newest = max(cases, key=lambda case: case.chain[0].position)
+            releases = names_text([case.release for case in cases], limit=_MAX_LISTED_RELEASES)
+            due = time_text(min(case.deadline for case in cases))
+            yield Notification(
+                kind=kind,
+                about=f"{state.policy.digest} {newest.request.digest}",
+                at=max(case.ended_at or case.chain[0].entry.at for case in cases) + delay,
+                to=frozenset({name}),
+                subject=subject.format(count_text(len(cases), "request")),
+                paragraphs=(
+                    f"A policy change interrupted {releases}. {advice} The first deadline is {due}.",
+                ),
+                command=command,
+            )
+
+
+def draw_stale_proposals(
+    state: LogState, signers_of: Mapping[str, Sequence[str]], *, at: datetime
+) -> Iterator[Notification]:
+    """Tell the signers of the proposals that were open under the previous policy and were not adopted."""
+    for digest, signers in signers_of.items():
+        if digest != state.policy.digest:
+            yield Notification(
+                kind="proposal-stale",
+                about=digest,
+                at=at,
+                to=frozenset(signers),
+                subject="A proposal that you signed was not adopted",
+                paragraphs=(
+                    "Another policy was adopted first. If you still want your change, propose it again.",
+                ),
+                command="quorumseal policy show",
+            )
+
+
+def _ask_root(proposal: Proposal, state: LogState, at: datetime) -> Notification:
+    awaited = awaited_signers(proposal, state)
+    return Notification(
+        kind="proposal",
+        about=proposal.policy.digest,
+        at=at,
+        to=frozenset(awaited),
+        subject=f"Decide on a new policy for {state.root.organisation}",
+        paragraphs=(f"A proposal waits for {names_text(awaited, 'or')}. Your agent shows what it changes.",),
+        command="quorumseal policy sign",
+    )
+
+
+def _draw_expiry(state: LogState, at: datetime) -> Iterator[Notification]:
+    end, calendar = state.policy.expires, find_calendar(state)
+    marks = (end - timedelta(days=days) for days in WARNING_DAYS)
+    passed = [each for each in marks if each <= at and in_working_time(each, calendar) <= at]
+    if passed or end <= at:
+        has_ended = end <= at
+        verb = "expired" if has_ended else "expires"
+        yield Notification(
+            kind=f"policy-{verb}",
+            about=state.policy.digest,
+            round="" if has_ended else str(passed[-1]),
+            at=at,
+            to=state.root.persons,
+            subject=f"The policy of {state.root.organisation} {verb} on {day_text(end)}",
+            paragraphs=(f"From {time_text(end)} on, nothing can be released until the root renews it.",),
+            command="quorumseal policy edit --renew",
+        )

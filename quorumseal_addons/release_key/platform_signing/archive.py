@@ -1,0 +1,83 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The archives that come and go.  No name in one ever becomes a path on this machine."""
+
+import sys
+import tarfile
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from pathlib import Path
+from subprocess import DEVNULL, PIPE, Popen
+from typing import IO, Final
+
+from quorumseal.errors import FormatError, UserFacingError
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.proofs.strict_json.document import read_json
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.terminal.untrusted_text import as_name
+from quorumseal_addons.release_key.platform_signing import unpacker
+
+MAX_FILE_BYTES: Final = 16 << 30
+_MAX_HEAD_BYTES: Final = 1 << 16
+_PIECE_BYTES: Final = 1 << 16
+_BROKEN: Final = f"the input is no whole tar archive, or took over {unpacker.MAX_MINUTES} minutes"
+
+
+class ArchiveReader:
+    """The files of an archive, one after the other.  The unpacker is not believed either."""
+
+    def __init__(self, child: Popen[bytes], told: IO[bytes]) -> None:
+        self._child, self._told = child, told
+
+    def find_next(self, max_bytes: int) -> tuple[str, Iterator[bytes]] | None:
+        line = self._told.readline(_MAX_HEAD_BYTES)
+        if not line and self._child.wait() == 0:
+            return None
+        try:
+            head = FieldReader(read_json(line))
+            name, size = head.text("name"), head.value("size")
+        except FormatError:
+            raise wrong_archive(_BROKEN) from None
+        if not isinstance(size, int) or size < 0:
+            raise wrong_archive(f"{as_name(name)} is a link, or no plain file")
+        if size > max_bytes:
+            raise wrong_archive(f"{as_name(name)} has more than {max_bytes:,} bytes")
+        return name, self._read(size)
+
+    def read_document(self) -> bytes:
+        if found := self.find_next(MAX_DOCUMENT_BYTES):
+            return b"".join(found[1])
+        raise wrong_archive("the archive lacks the bundle or status.json")
+
+    def _read(self, size: int) -> Iterator[bytes]:
+        while size:
+            if not (piece := self._told.read(min(size, _PIECE_BYTES))):
+                raise wrong_archive(_BROKEN)
+            size -= len(piece)
+            yield piece
+
+
+@contextmanager
+def unpacking(given: IO[bytes]) -> Iterator[ArchiveReader]:
+    command = [sys.executable, "-I", "-S", unpacker.__file__]
+    with Popen(command, stdin=given, stdout=PIPE, stderr=DEVNULL, env={}) as child:  # noqa: S603 - our own
+        try:
+            yield ArchiveReader(child, child.stdout)  # type: ignore[arg-type] # it is a pipe
+        finally:
+            child.kill()
+
+
+def wrong_archive(reason: str, code: str = "sign.archive") -> UserFacingError:
+    next_step = "Send the bundle, then status.json, then all files of the release:"
+    command = "tar -c PRODUCT@VERSION.quorumseal.json status.json -C dist ."
+    return UserFacingError(code, f"Nothing was signed: {reason}", next_step, command=command)
+
+
+def write_archive(files: Mapping[str, Path], to: IO[bytes]) -> None:
+    """Tell nothing of this machine, such as its users."""
+    with tarfile.open(fileobj=to, mode="w|") as archive:
+        for name, path in files.items():
+            member = tarfile.TarInfo(name)
+            member.size, member.mtime = path.stat().st_size, int(time.time())
+            with path.open("rb") as content:
+                archive.addfile(member, content)

@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``release-key sign --by``.  Whoever calls may be an attacker: names and hashes come from the request."""
+
+import hashlib
+import re
+from collections.abc import Callable, Iterator, Mapping
+from datetime import datetime
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import IO
+
+from quorumseal.artifacts.digests import find_files, hash_files
+from quorumseal.consumer.bundle_discovery import COPIES_SUFFIX, SUFFIX
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.kernel.documents import Sha256, Subject
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.rules.file_names import check_names
+from quorumseal.rules.images import digest_text, files_in, images_in
+from quorumseal.terminal.screen import no_progress
+from quorumseal.terminal.untrusted_text import as_name
+from quorumseal_addons.release_key.platform_signing.archive import (
+    MAX_FILE_BYTES,
+    ArchiveReader,
+    unpacking,
+    write_archive,
+    wrong_archive,
+)
+from quorumseal_addons.release_key.platform_signing.script import open_log, run_script, script_failure
+from quorumseal_addons.release_key.platform_signing.statement import write_statement
+from quorumseal_addons.release_key.signing_host import open_question
+from quorumseal_addons.release_key.signing_protocol import SignRequest
+
+
+def sign_copies(
+    given: IO[bytes],
+    to: IO[bytes],
+    folder: Path,
+    key: PrivateKey,
+    script: Path,
+    clock: Callable[[], datetime],
+) -> tuple[Request, list[Subject]]:
+    """Answer an archive with that of its signed copies, or write nothing; return what is shipped."""
+    with TemporaryDirectory() as scratch, unpacking(given) as incoming, open_log(folder) as log:
+        question = SignRequest(bundle=incoming.read_document(), status=incoming.read_document())
+        request = open_question(question, folder, key.public, at=clock())
+        release = f"{request.product}@{request.version}"
+        own = [release + SUFFIX, release + COPIES_SUFFIX]
+        check_names([*own, *(each.name for each in files_in(request.artifacts))])
+        images = [each.pinned for each in images_in(request.artifacts)]
+        require(all(re.fullmatch(r"\w[\w.:/-]*@sha256:\w+", each, re.ASCII) for each in images), "sign.image")
+        copies = _take_approved(incoming, request, Path(scratch))
+        open_question(question, folder, key.public, at=clock())  # a slow caller could outwait a revocation
+
+        log.write(f"{clock():%FT%TZ} {release} {request.digest}\n")
+        for name, argument in [*copies.items(), *zip(images, images, strict=True)]:
+            run_script(script, str(argument), name, request, log)
+        try:
+            results = [each for name, copy in copies.items() for each in _find_results(name, copy)]
+            check_names([*own, *(each.name for each, _ in results)])
+        except QuorumsealError as refusal:
+            log.write(f"{refusal} {refusal.facts}\n")
+            raise script_failure("removed its file, or left a link or a file with an unfit name") from None
+        shipped = [each for each, _ in results]
+        log.writelines(f"made {digest_text(each)} {each.name}\n" for each in shipped)
+        open_question(question, folder, key.public, at=clock())  # and so could slow signers
+
+        answer = {each.name: path for each, path in results} | {name: Path(scratch, name) for name in own}
+        answer[own[0]].write_bytes(question.bundle)
+        answer[own[1]].write_bytes(write_statement(request, shipped, key))
+        write_archive(answer, to)
+    return request, shipped
+
+
+def _take_approved(incoming: ArchiveReader, request: Request, scratch: Path) -> Mapping[str, Path]:
+    """Return a copy of each approved file, alone in a folder; refuse unless exactly these come."""
+    wanted = {each.name: each.digest.sha256 for each in files_in(request.artifacts)}
+    release, copies = f"{request.product} {request.version}", dict[str, Path]()
+    while found := incoming.find_next(MAX_FILE_BYTES):
+        name, pieces = found
+        if name not in wanted or name in copies:
+            raise wrong_archive(f"{as_name(name)} is not part of {release}, or is there twice")
+        copies[name] = scratch / str(len(copies)) / re.sub(r"[^A-Za-z0-9._+-]", "_", name.rpartition("/")[2])
+        copies[name].parent.mkdir()
+        with copies[name].open("x+b") as copy:
+            copy.writelines(pieces)
+            copy.seek(0)
+            if hashlib.file_digest(copy, "sha256").digest() != wanted[name]:
+                raise wrong_archive(f"{as_name(name)} is not what was approved", "artifact.other")
+    if missing := wanted.keys() - copies.keys():
+        raise wrong_archive(f"{as_name(min(missing))} of {release} is missing")
+    return copies
+
+
+def _find_results(name: str, copy: Path) -> Iterator[tuple[Subject, Path]]:
+    """Yield a copy and all beside it, named as if the script had got the approved name."""
+    require(copy.is_file(), "sign.script", removed=name)
+    parent, slash, last = name.rpartition("/")
+    for file in hash_files(find_files([str(copy.parent)]), no_progress):
+        called = last + file.path.removeprefix(copy.name) if file.path.startswith(copy.name) else file.path
+        yield (
+            Subject(name=parent + slash + called, digest=Sha256(sha256=file.sha256)),
+            copy.parent / file.path,
+        )

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``verify --signed-copies``."""
+
+import os
+from collections.abc import Sequence
+
+from quorumseal.artifacts.digests import find_files, hash_files
+from quorumseal.consumer.bundle_discovery import COPIES_SUFFIX, SUFFIX, find_copies
+from quorumseal.consumer.error_messages import explaining
+from quorumseal.consumer.trust_context import TrustContext
+from quorumseal.consumer.verification import VerificationResult, VerifyOptions, folder_of, judge
+from quorumseal.errors import UserFacingError, require
+from quorumseal.frozen import replace
+from quorumseal.kernel.artifact_files import match_files
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.verifier import check_not_revoked
+from quorumseal.system.files import read_bytes
+from quorumseal.terminal.screen import Progress
+from quorumseal_addons.release_key.platform_signing.statement import open_statement
+
+
+def judge_copies(
+    paths: Sequence[str],
+    named: Sequence[str],
+    known: TrustContext,
+    demands: VerifyOptions,
+    progress: Progress,
+) -> VerificationResult:
+    """Verify a release as ever, and then files by what its release key says was made of it."""
+    with explaining(organisation=known.trust.organisation):
+        statement = _find_statement(paths[0], demands.bundle)
+    bundle = demands.bundle or statement.removesuffix(COPIES_SUFFIX) + SUFFIX
+    verified = judge((), "", known, replace(demands, bundle=bundle), needs_files=False)
+    request = verified.request
+    with explaining(organisation=known.trust.organisation, document=statement, kind="a statement"):
+        key, shipped = open_statement(read_bytes(statement, MAX_DOCUMENT_BYTES), verified.release)
+        files = hash_files(find_files(paths, excluded=[*named, bundle, statement]), progress)
+        matched = match_files(replace(request, artifacts=shipped), files, renamed=demands.renamed)
+        if known.status is not None:
+            hashes = {each.digest.sha256 for each in (*request.artifacts, *matched)}
+            check_not_revoked(request, hashes, known.status, demands.at)
+    release = replace(verified.release, artifacts=matched)
+    return replace(verified, files=files, release=release, copied_by=key.fingerprint)
+
+
+def _find_statement(path: str, bundle: str | None) -> str:
+    found = (
+        [bundle.removesuffix(SUFFIX) + COPIES_SUFFIX]
+        if bundle
+        else find_copies(path) or find_copies(folder_of(path))
+    )
+    require(len(found) <= 1, "usage.bundles")
+    if not any(map(os.path.lexists, found)):
+        next_step = f"Download PRODUCT@VERSION{COPIES_SUFFIX}, or leave out --signed-copies."
+        raise UserFacingError("copies.missing", "no statement about copies lies beside its bundle", next_step)
+    return found[0]

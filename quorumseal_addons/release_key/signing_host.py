@@ -1,0 +1,116 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The machine that has a release key.  An attacker may own the coordinator, and write every question.
+
+The machine remembers the newest root and policy that it has verified, and refuses older ones.  It accepts
+new ones only through the coordinator's command.  The pipeline that calls ``sign --by`` cannot change them:
+otherwise, former root members who can run the pipeline could sign a policy of their own with their old keys,
+and have it adopted by a machine that has not yet heard of their removal.
+"""
+
+import fcntl
+from collections.abc import Iterator
+from contextlib import contextmanager
+from datetime import datetime
+from pathlib import Path
+from typing import Final
+
+from quorumseal.errors import require
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES, Document, read_file, read_payload, write_file
+from quorumseal.kernel.entries import Outcome
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.root_chain import SignedPolicy, open_policy
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.status import StatusFile, VerifiedStatus, open_status
+from quorumseal.kernel.trust import TrustFile
+from quorumseal.proofs.signatures.keys import PrivateKey, PublicKey
+from quorumseal.rules.validity import open_whole_release
+from quorumseal.system.files import open_plain_file, read_bytes, replace_file
+from quorumseal_addons.release_key.signatures import messages_of
+from quorumseal_addons.release_key.signing_conditions import MAX_STATUS_AGE, check_may_sign
+from quorumseal_addons.release_key.signing_protocol import SignRequest, SignResponse
+
+MEMORY_NAME: Final = "memory.json"
+KEY_NAME: Final = "release.key"
+POLICY_NOT_RECEIVED: Final = "release_key.policy_not_received"
+_LOCK_NAME: Final = "lock"
+
+
+class SigningHostState(Document):
+    """All that questions have proved, so that no later one can hide it."""
+
+    TYPE = "https://quorumseal.dev/release-key-memory/v1"
+
+    trust: TrustFile
+    revocations: tuple[Outcome, ...] = ()
+
+
+def begin_memory(folder: Path, trust: TrustFile) -> None:
+    replace_file(str(folder / _LOCK_NAME), b"")
+    replace_file(str(folder / MEMORY_NAME), write_file(SigningHostState(trust=trust)))
+
+
+def read_memory(folder: Path) -> SigningHostState:
+    return read_file(read_bytes(str(folder / MEMORY_NAME), MAX_DOCUMENT_BYTES), SigningHostState)
+
+
+def adopt_policy(signed: SignedPolicy, folder: Path) -> Policy:
+    """Verify a policy that the coordinator sent, and make it the oldest one that this machine accepts."""
+    with _taking_turns(folder):
+        known = read_memory(folder)
+        policy = open_policy(signed, known.trust.root)
+        require(known.trust.oldest_policy in (None, *policy.lineage), "policy.too_old")
+        trust = replace(known.trust, root=policy.root, oldest_policy=policy.digest)
+        _save_if_changed(known, replace(known, trust=trust), folder)
+    return policy
+
+
+def answer(question: SignRequest, folder: Path, key: PrivateKey, *, at: datetime) -> SignResponse:
+    """Answer the coordinator, whose question may also bring a new policy."""
+    signed = read_file(question.status, StatusFile).signed
+    adopt_policy(signed, folder)
+    request = open_question(question, folder, key.public, at=at)
+    root = read_payload(signed.roots[-1].payload, Root)
+    return SignResponse(signatures=tuple(map(key.sign, messages_of(root.organisation, request, key.public))))
+
+
+def open_question(question: SignRequest, folder: Path, key: PublicKey, *, at: datetime) -> Request:
+    """Return a release that the key may sign.
+
+    The release must verify as a whole, with a fresh status file that lists it.  The status file must name
+    exactly the policy that this machine has adopted.
+    """
+    with _taking_turns(folder):
+        trust, status = _open_status(question.status, folder)
+    strict = replace(
+        trust, status_required=True, max_signed_age=MAX_STATUS_AGE, max_witnessed_age=MAX_STATUS_AGE
+    )
+    commit = open_whole_release(question.bundle, strict, status=status, at=at)
+    require(commit.entry.digest in status.commits, "release.unlisted")
+    check_may_sign(key, commit.ceremony, status.policy)
+    return commit.ceremony.request
+
+
+def _open_status(status_file: bytes, folder: Path) -> tuple[TrustFile, VerifiedStatus]:
+    """Return the status with every revocation ever seen.  New ones are saved even if nothing is signed."""
+    known = read_memory(folder)
+    status = open_status(status_file, known.trust)
+    require(known.trust.oldest_policy in (None, *status.policy.lineage), "policy.too_old")
+    require(status.policy.digest == known.trust.oldest_policy, POLICY_NOT_RECEIVED)
+    revocations = status.revocations.union(known.revocations)
+    in_order = tuple(sorted(revocations, key=lambda outcome: outcome.commit))
+    _save_if_changed(known, replace(known, revocations=in_order), folder)
+    return known.trust, replace(status, revocations=revocations)
+
+
+def _save_if_changed(known: SigningHostState, memory: SigningHostState, folder: Path) -> None:
+    if memory != known:
+        replace_file(str(folder / MEMORY_NAME), write_file(memory))
+
+
+@contextmanager
+def _taking_turns(folder: Path) -> Iterator[None]:
+    """Or one question could write over what another has just proved."""
+    with open_plain_file(str(folder / _LOCK_NAME)) as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        yield

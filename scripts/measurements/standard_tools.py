@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The tools that ``tools`` asks: how each judges a release, and where it comes from."""
+
+from shlex import quote
+from typing import Final
+
+from quorumseal.frozen import Frozen
+
+QUORUM, KEY = "itself", "by the release key"
+
+
+class Tool(Frozen, kw_only=False):
+    """A program, and the shell command by which it judges what lies in the present folder."""
+
+    name: str
+    demands: str
+    command: str
+    """It exits with 0 for a yes.  ``$OWN`` has what the consumer got once; ``$IMAGE`` is the image."""
+    version: str
+    """A command that prints it, and fails where the tool is missing."""
+    fetch: str = ""
+    """A command that puts it below ``$TOOLS``."""
+
+
+def _conda(name: str) -> str:
+    create = f"micromamba create --quiet --yes --prefix $TOOLS/{name} --channel conda-forge {name}"
+    return f"{create} && ln -s $TOOLS/{name}/bin/{name} $TOOLS/bin"
+
+
+def _go(program: str, module: str, package: str) -> str:
+    """``go install`` refuses a module that replaces others."""
+    folder = f'$(go mod download -json {module} | sed -n \'s/.*"Dir": "\\(.*\\)",/\\1/p\')'
+    return f"cd {folder} && go build -trimpath -ldflags=-s -o $TOOLS/bin/{program} {package}"
+
+
+FETCH_REGISTRY: Final = _go("olareg", "github.com/olareg/olareg@v0.2.2", "./cmd/olareg")
+# Before 1.19 it reads no Sigstore bundle with a key.
+_KYVERNO: Final = (
+    "kyverno version | grep -Ev ' v?1[.]1?[0-8][.]' | grep Version",
+    _go("kyverno", "github.com/kyverno/kyverno@v1.19.0", "./cmd/cli/kubectl-kyverno"),
+)
+_COSIGN: Final = "cosign version", _conda("cosign")
+_SUMS: Final = "widget@1.0.signatures/SHA256SUMS"
+_FILES: Final = f"sha256sum --check --strict {_SUMS}"
+_BUNDLE: Final = "widget@1.0.signatures/files.sigstore.json"
+_PRIVATE: Final = "--insecure-ignore-tlog --key $OWN/acme.pem"
+_POD: Final = (
+    "printf 'apiVersion: v1\\nkind: Pod\\nmetadata: {name: widget}\\n"
+    'spec: {containers: [{name: widget, image: "%s"}]}\' "$PINNED" >pod.yaml'
+)
+_PYTHON: Final = """
+import json, sys
+from hashlib import sha256
+from cryptography.hazmat.primitives.serialization import load_pem_public_key
+from securesystemslib.dsse import Envelope
+from securesystemslib.signer import SSlibKey
+file, pem, bundle = (open(name, "rb").read() for name in sys.argv[1:])
+said = json.loads(bundle)["dsseEnvelope"]
+key = SSlibKey.from_crypto(load_pem_public_key(pem), keyid=said["signatures"][0]["keyid"])
+envelope = Envelope.from_dict(said)
+envelope.verify([key], 1)
+digests = [each["digest"]["sha256"] for each in json.loads(envelope.payload)["subject"]]
+sys.exit(0 if sha256(file).hexdigest() in digests else "another file")
+"""
+_NODE: Final = """
+const { readFileSync } = require('fs'), { createHash, createPublicKey } = require('crypto')
+const { bundleFromJSON } = require('@sigstore/bundle')
+const { Verifier, toSignedEntity, toTrustMaterial } = require('@sigstore/verify')
+const [file, pem, json] = process.argv.slice(1).map(name => readFileSync(name))
+const key = { publicKey: createPublicKey(pem), validFor: () => true }
+const nobody = { certificateAuthorities: [], timestampAuthorities: [], tlogs: [], ctlogs: [] }
+const bundle = bundleFromJSON(JSON.parse(json))
+const none = { ctlogThreshold: 0, tlogThreshold: 0, timestampThreshold: 0 }
+new Verifier(toTrustMaterial(nobody, () => key), none).verify(toSignedEntity(bundle))
+const digest = createHash('sha256').update(file).digest('hex')
+const { subject } = JSON.parse(bundle.content.dsseEnvelope.payload)
+if (!subject.some(each => each.digest.sha256 === digest)) throw new Error('another file')
+"""
+
+# fmt: off
+TOOLS: Final = (
+    Tool("quorumseal verify", QUORUM,
+         "quorumseal verify widget.tar.gz --bundle widget@1.0.quorumseal.json $TRUST"
+         " && quorumseal verify --image $IMAGE $TRUST", "quorumseal --version"),
+    Tool("exported script for files, with cosign", QUORUM,
+         "sh $OWN/approved.sh widget.tar.gz widget@1.0.approvals", *_COSIGN),
+    Tool("exported script for images, with cosign", QUORUM, "sh $OWN/approved.sh $PINNED", *_COSIGN),
+    Tool("the same scripts with `--release-key`, cosign", KEY,
+         "sh $OWN/signed.sh widget.tar.gz widget@1.0.signatures && sh $OWN/signed.sh $PINNED", *_COSIGN),
+    Tool("Kyverno", QUORUM,
+         f"{_POD}; kyverno apply $OWN/approved.yaml --resource pod.yaml --registry", *_KYVERNO),
+    Tool("with `--release-key`, Kyverno", KEY,
+         f"{_POD}; kyverno apply $OWN/signed.yaml --resource pod.yaml --registry", *_KYVERNO),
+    Tool("cosign verify", KEY, f"cosign verify {_PRIVATE} $IMAGE", *_COSIGN),
+    Tool("cosign verify-blob-attestation", KEY,
+         f"cosign verify-blob-attestation {_PRIVATE} --type https://quorumseal.dev/released-files/v1"
+         f" --bundle {_BUNDLE} widget.tar.gz", *_COSIGN),
+    Tool("skopeo copy", KEY,
+         "skopeo --policy $OWN/policy.json copy --src-tls-verify=false docker://$IMAGE dir:copied",
+         "skopeo --version", _conda("skopeo")),
+    Tool("podman pull", KEY,
+         "PATH=$(dirname $(realpath $(command -v podman))):$PATH"  # it needs its helpers
+         " podman --root $OWN/images --runroot $OWN/run --storage-driver vfs"
+         " pull --signature-policy $OWN/policy.json --tls-verify=false $IMAGE",
+         "podman --version", _conda("podman")),
+    Tool("openssl", KEY,
+         f"openssl pkeyutl -verify -pubin -inkey $OWN/acme.pem -rawin -in {_SUMS} -sigfile {_SUMS}.sig"
+         f" && {_FILES}", "openssl version"),
+    Tool("ssh-keygen", KEY,
+         f"ssh-keygen -Y verify -f $OWN/acme.ssh -I acme -n file -s {_SUMS}.ssh.sig <{_SUMS} && {_FILES}",
+         "ssh -V"),
+    Tool("gpg", KEY,
+         f"gpg --dearmor <$OWN/acme.asc >acme.gpg && gpgv --keyring ./acme.gpg {_SUMS}.asc {_SUMS}"
+         f" && {_FILES}", "gpg --version"),
+    Tool("slsa-verifier verify-vsa", KEY,
+         "slsa-verifier verify-vsa --attestation-path widget@1.0.signatures/vsa.intoto.jsonl"
+         " --verifier-id urn:quorumseal:acme --resource-uri pkg:generic/acme/widget@1.0"
+         " --verified-level QUORUM_APPROVED --public-key-path $OWN/acme.pem"
+         " --subject-digest sha256:$(sha256sum widget.tar.gz | cut -c 1-64)",
+         "slsa-verifier version >/dev/null 2>&1", _conda("slsa-verifier")),
+    Tool("securesystemslib", KEY,
+         f"$TOOLS/sslib/bin/python -c {quote(_PYTHON)} widget.tar.gz $OWN/acme.pem {_BUNDLE}",
+         "$TOOLS/sslib/bin/pip show securesystemslib",
+         "python3 -m venv $TOOLS/sslib && $TOOLS/sslib/bin/pip install --quiet 'securesystemslib[crypto]'"),
+    Tool("@sigstore/verify", KEY,
+         f"node -e {quote(_NODE)} -- widget.tar.gz $OWN/acme.pem {_BUNDLE}",
+         "node -p \"require('@sigstore/verify/package.json').version\"",
+         "npm install --silent --no-save --prefix $TOOLS/bin @sigstore/verify@3 @sigstore/bundle@4"),
+)
+# fmt: on

@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a connected agent does with parcels: it writes a copy of the log, and delivers what comes back."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from itertools import chain
+
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.frozen import Frozen
+from quorumseal.kernel.entries import EntryType, read_body, read_entry
+from quorumseal.kernel.statements import Request, Statement
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.notes import attachments_of, request_notes, require_readable
+from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.state_machine import has_arrived
+from quorumseal.rules.statements import read_statement
+from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.wire.time_budget import STATEMENT_SECONDS
+from quorumseal.wire.transfer_files import CosignedCheckpoint, SignedItem, read_parcel, write_parcel
+from signer_agent.agent import Agent
+from signer_agent.replica.attachments import kept_digests
+from signer_agent.replica.errors import withheld
+from signer_agent.replica.outbox import describe_statement
+from signer_agent.replica.replica import Replica
+
+
+class SubmissionResult(Frozen):
+    """What became of one item."""
+
+    what: str
+    """Safe to show, such as ``alice's approval of widget 1.0``."""
+    policy: str | None = None
+    """The digest of a proposal's."""
+    statement: Statement | None = None
+    refusal: QuorumsealError | None = None
+    """None if a statement stands in the log, or if the coordinator took anything else."""
+
+
+def _is_founding(agent: Agent) -> bool:
+    """Whether there is no log yet.  An air-gapped founder's keys and signature travel before there is one."""
+    return agent.home.read_trust() is None and agent.read_unconfirmed() is None
+
+
+def write_copy(agent: Agent, path: str) -> None:
+    """Write all that an air-gapped signer, an auditor or a restore needs; ``agent.stale`` may be set."""
+    state = None if _is_founding(agent) else agent.sync_if_possible()
+    for case in state.open.values() if state else ():
+        for statement in (case.request, *(each.decision for each in case.ceremony.decisions)):
+            agent.attachments(attachments_of(statement))
+    if state is not None and agent.stale is None:
+        agent.attachments(set(_named_texts(agent.replica)) - kept_digests(agent.replica.file))
+    pending = agent.pending_if_possible()
+    enrolments = (SignedItem(envelope=each, is_enrolment=True) for each in pending.enrolments)
+    write_parcel(path, chain(agent.copy() if state else (), pending.proposals, enrolments))
+
+
+def _named_texts(replica: Replica) -> Iterator[str]:
+    """Yield the digests of all findings and texts.  Evidence is large, and no audit's answer rests on it."""
+    for log in replica.logs():
+        for entry in map(read_entry, replica.entries(log, 0, log.size)):
+            if entry.type in (EntryType.STATEMENT, EntryType.NOTE):
+                with suppress(QuorumsealError):  # a note may hold anything
+                    statement = read_statement(read_body(entry, Envelope).payload)
+                    if isinstance(statement, Request):
+                        yield from filter(None, [require_readable(request_notes(statement)).reason])
+                    else:
+                        yield from attachments_of(statement)
+
+
+def deliver_parcel(agent: Agent, path: str) -> list[SubmissionResult]:
+    """Send what an air-gapped signer wrote with ``--out``.  Doing so again is harmless."""
+    sync = agent.read_unconfirmed if _is_founding(agent) else agent.sync
+    sync()
+    for _ in _read_deliverable(path):
+        pass  # nothing of a damaged file is sent: its end may have been a rejection
+    sent = [(item, _send(agent, item, attachments)) for item, attachments in _read_deliverable(path)]
+    sync()
+    return [_judge(agent, item, refusal) for item, refusal in sent]
+
+
+def _read_deliverable(
+    path: str,
+) -> Iterator[tuple[SignedItem | CosignedCheckpoint | Proposal, list[Attachment]]]:
+    """Yield each item with the attachments that stand before it."""
+    attachments: list[Attachment] = []
+    for item in read_parcel(path):
+        if isinstance(item, Attachment):
+            attachments.append(item)
+        elif isinstance(item, SignedItem | CosignedCheckpoint | Proposal):
+            yield item, attachments
+            attachments = []
+        else:
+            reason = f"{as_word(path)} is a copy of the log, and nothing to send"
+            raise UserFacingError("usage.arguments", reason, "Name the file that --out has written.")
+
+
+def _send(
+    agent: Agent, item: SignedItem | CosignedCheckpoint | Proposal, attachments: Sequence[Attachment]
+) -> QuorumsealError | None:
+    agent.allowance.add(STATEMENT_SECONDS)
+    try:
+        if isinstance(item, CosignedCheckpoint):
+            agent.link.cosign(item.note)
+        elif isinstance(item, Proposal):
+            agent.link.put_proposal(item)
+        elif item.is_enrolment:
+            agent.link.enroll(item.envelope)
+        else:
+            agent.link.submit(item.envelope, attachments)
+    except QuorumsealError as refusal:
+        if refusal.code == "coordinator.unreachable":
+            raise
+        return refusal
+    return None
+
+
+def _judge(
+    agent: Agent, item: SignedItem | CosignedCheckpoint | Proposal, refusal: QuorumsealError | None
+) -> SubmissionResult:
+    if isinstance(item, CosignedCheckpoint):
+        return SubmissionResult(what="a cosignature", refusal=refusal)
+    if isinstance(item, Proposal):
+        return SubmissionResult(what="a proposal", refusal=refusal, policy=item.policy.digest)
+    if item.is_enrolment:
+        return SubmissionResult(what="a new key", refusal=refusal)
+    try:
+        statement = read_statement(item.envelope.payload)
+    except QuorumsealError as unreadable:
+        return SubmissionResult(what="a statement", refusal=unreadable)
+    what = f"{statement.signer}'s {describe_statement(statement, agent.history)}"
+    if has_arrived(item.envelope, agent.history):
+        return SubmissionResult(what=what, statement=statement)
+    return SubmissionResult(what=what, statement=statement, refusal=refusal or withheld())

@@ -1,0 +1,170 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal policy edit``."""
+
+import os
+import shlex
+import subprocess
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from contextlib import suppress
+
+from quorumseal.cli.prompts import add_yes_option, can_ask
+from quorumseal.errors import ExitCode, FormatError, QuorumsealError, UserFacingError
+from quorumseal.governance.changes import PolicyEditOptions, draft_change
+from quorumseal.governance.policy_config import PolicyConfig, plan_of
+from quorumseal.governance.policy_context import PolicyContext
+from quorumseal.governance.policy_diff import compare_policies
+from quorumseal.governance.policy_file_reader import MAX_POLICY_FILE_BYTES, read_plan
+from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.proposal_checks import check_change
+from quorumseal.proofs.strict_json.values import check_name
+from quorumseal.rules.proposals import Proposal
+from quorumseal.system.files import read_bytes, remove_file, replace_file
+from quorumseal.terminal.untrusted_text import as_word
+from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.organization import proposals
+from signer_agent.replica.errors import explain
+from signer_agent.signing.statements import now
+
+ABOUT = """\
+Propose a change of the policy, and sign it. Others then run policy sign.
+
+Without FILE or options, it opens policy.toml in your editor. Blocked keys are
+revoked unless you name them with --unblock. Keys come from join and
+key rotate; nobody types one."""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add = parser.add_argument
+    add("file", nargs="?", metavar="FILE", help="a policy.toml, as policy show --toml writes it")
+    add(
+        "--add",
+        action="append",
+        default=[],
+        type=_read_member,
+        metavar="NAME[=ROLE,…]",
+        help="list somebody who has joined",
+    )
+    add("--machine", action="store_true", help="those whom --add names are machines")
+    add("--remove", action="append", default=[], metavar="NAME", help="what they have approved stays good")
+    add(
+        "--revoke-key",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="revoke all keys they ever had, or one fingerprint",
+    )
+    add(
+        "--unblock",
+        action="append",
+        default=[],
+        metavar="NAME",
+        help="end the block on their keys, or on one fingerprint",
+    )
+    proposals.add_key_change_options(parser)
+    add("--renew", action="store_true", help="let it hold for a year from now")
+    add("--renew-root", action="store_true", help="abandon a root that was signed and never adopted")
+    add_yes_option(parser)
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    wishes = PolicyEditOptions(
+        add=dict(arguments.add),
+        as_machines=arguments.machine,
+        remove=frozenset(arguments.remove),
+        revoke=frozenset(arguments.revoke_key),
+        unblock=frozenset(arguments.unblock),
+        chosen=frozenset(arguments.key),
+        since=arguments.since,
+        renew=arguments.renew,
+        renew_root=arguments.renew_root,
+        is_unattended=arguments.yes,
+    )
+    with open_agent(arguments) as agent:
+        state = agent.sync_if_possible()
+        proposals.check_may_propose(agent)
+        plan = plan_of(state.root, state.policy)
+        edited = (
+            _edit(agent, plan)
+            if arguments.file is None and wishes == PolicyEditOptions(is_unattended=arguments.yes)
+            else None
+        )
+        file = edited or arguments.file
+        try:
+            plan = plan if file is None else read_policy_file(file)
+            _propose(agent, plan, wishes, yes=arguments.yes, as_json=arguments.json)
+        except QuorumsealError as unexplained:
+            refusal = explain(unexplained, agent.home.option)
+            if edited and refusal.code != "policy.unchanged":
+                refusal.warnings = (
+                    f"Your text is kept. To go on with it, give {as_word(edited)} to policy edit.",
+                )
+            raise refusal from None
+        if edited:
+            remove_file(edited)
+    return ExitCode.DONE
+
+
+def read_policy_file(path: str) -> PolicyConfig:
+    return read_plan(read_bytes(path, MAX_POLICY_FILE_BYTES).decode(errors="replace"))
+
+
+def draft_checked(
+    agent: Agent, plan: PolicyConfig, wishes: PolicyEditOptions, memory: PolicyContext
+) -> Proposal:
+    if plan.organisation != memory.state.root.organisation:
+        reason = f"This is a policy of {plan.organisation}, and you are in {memory.state.root.organisation}"
+        raise UserFacingError(
+            "policy.mistake", reason, "Start from yours:", command=agent.home.command("policy show --toml")
+        )
+    enrolments = proposals.open_enrolments(agent.link.get_pending(), memory.state)
+    proposal = draft_change(plan, wishes, enrolments, memory, at=now())
+    check_change(proposal, memory, at=now())
+    return proposal
+
+
+def propose_for_add_on(arguments: Namespace, plan: PolicyConfig, wishes: PolicyEditOptions) -> None:
+    with open_agent(arguments) as agent:
+        _propose(agent, plan, wishes, yes=arguments.yes, as_json=arguments.json)
+
+
+def _propose(
+    agent: Agent, plan: PolicyConfig, wishes: PolicyEditOptions, *, yes: bool, as_json: bool
+) -> None:
+    memory = proposals.read_memory(agent)
+    state, proposal = memory.state, draft_checked(agent, plan, wishes, memory)
+    if not wishes.renew and not compare_policies(
+        state.root, state.policy, proposal.root or state.root, proposal.policy
+    ):
+        command = agent.home.command("policy show")
+        raise UserFacingError(
+            "policy.unchanged", "That would change nothing", "See what holds:", command=command
+        )
+    proposals.check_may_propose(agent, proposal)
+    proposals.show_and_sign(agent, proposal, memory, since=wishes.since, yes=yes, as_json=as_json)
+
+
+def _edit(agent: Agent, plan: PolicyConfig) -> str:
+    file = str(agent.home.folder / "policy.toml")
+    editor = os.environ.get("VISUAL") or os.environ.get("EDITOR")
+    next_step = "Write it to a file, edit that, and give it to policy edit:"
+    command = f"{agent.home.command('policy show --toml')} > policy.toml"
+    if not editor and not can_ask():
+        raise UserFacingError(
+            "usage.no_terminal", "There is nobody to edit the policy", next_step, command=command
+        )
+    replace_file(file, write_plan(plan).encode())
+    with suppress(OSError, ValueError):
+        if subprocess.run([*shlex.split(editor or "vi"), file], check=False).returncode == 0:  # noqa: S603 - the user's own
+            return file
+    raise UserFacingError(
+        "usage.editor", f"The editor {as_word(editor or 'vi')} has failed", next_step, command=command
+    )
+
+
+def _read_member(text: str) -> tuple[str, frozenset[str]]:
+    name, _, roles = text.partition("=")
+    try:
+        return check_name(name), frozenset(map(check_name, filter(None, roles.split(","))))
+    except FormatError:
+        raise ArgumentTypeError("write it like dave=engineering,release, in lower case") from None

@@ -1,0 +1,120 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The first half of ``join``: from an invitation to a home whose keys the coordinator knows."""
+
+import os
+from contextlib import closing
+from pathlib import Path
+from typing import Final
+
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import MAX_DOCUMENT_BYTES
+from quorumseal.kernel.signers import Key
+from quorumseal.keys.sources import create_key_file, read_public_key
+from quorumseal.rules.proposals import Enrollment
+from quorumseal.system.files import read_bytes, replace_file
+from quorumseal.terminal.screen import Screen
+from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.wire.invitations import Invitation
+from quorumseal.wire.time_budget import COMMAND_SECONDS, CoordinatorTimeBudget
+from signer_agent.agent import Agent
+from signer_agent.home.home import AgentHome, AgentSettings
+from signer_agent.organization.key_selection import ChosenKey, KeyOptions, choose_key, sign_enrolment
+
+_CERTIFICATE: Final = "coordinator.pem"
+_ENROLLED: Final = "enrolled"
+"""Names the invitation by which this home has enrolled."""
+
+
+def prepare_home(
+    home: AgentHome,
+    invitation: Invitation,
+    choice: KeyOptions,
+    screen: Screen,
+    *,
+    is_air_gapped: bool,
+    yes: bool,
+) -> ChosenKey | None:
+    """Make keys and settings.  A home that has them keeps its keys and its root, and only moves."""
+    earlier = home.read_settings() if home.has_joined else None
+    if earlier and (earlier.organisation, earlier.name) != (invitation.organisation, invitation.name):
+        reason = f"{as_word(str(home.folder))} is the home of {earlier.name} of {earlier.organisation}"
+        raise UserFacingError("usage.home", reason, "Name another folder with --home.")
+    is_settled = home.read_trust() is not None and not is_air_gapped
+    if choice.is_new and is_settled and not _is_enrolled_by(home, invitation):
+        reason = f"{as_word(str(home.folder))} has keys already, and joining again would keep them"
+        raise UserFacingError(
+            "usage.home", reason, "If they are lost or stolen, move that folder away first."
+        )
+    certificate, signs = (None, True) if is_air_gapped else _ask_coordinator(invitation, is_new=not earlier)
+    home.make_folder()
+    settings = earlier or AgentSettings(
+        name=invitation.name,
+        organisation=invitation.organisation,
+        coordinator="",
+        agent_key=home.folder / "agent.key",
+    )
+    # The coordinator may have refused the key of an earlier run.
+    chooses_again = settings.key and (choice.source or choice.is_new) and not has_enrolled(home)
+    chosen = None
+    if chooses_again or (signs and earlier is None):
+        chosen = choose_key(choice, home.folder / "signing.key", screen, yes=yes)
+        settings = replace(settings, key=chosen.source)
+    settings = replace(settings, passphrase_file=choice.passphrase_file or settings.passphrase_file)
+    if earlier is None and not os.path.lexists(settings.agent_key):
+        create_key_file(str(settings.agent_key), None)
+    home.write_settings(
+        replace(settings, coordinator=invitation.address, certificate=_keep(home, certificate))
+    )
+    return chosen
+
+
+def enrol(agent: Agent, invitation: Invitation) -> None:
+    """Tell the coordinator this home's keys, unless this invitation has done that."""
+    settings, voucher = agent.settings, Key.of(invitation.key.public)
+    if _is_enrolled_by(agent.home, invitation):
+        return
+    signing = [agent.open_signing_key()] if settings.key else []
+    enrolment = Enrollment(
+        organisation=settings.organisation,
+        name=settings.name,
+        key=Key.of(signing[0].public) if signing else None,
+        agent_key=Key.of(agent.agent_key.public),
+        voucher=voucher,
+    )
+    envelope = sign_enrolment(enrolment, [*signing, agent.agent_key, invitation.key])
+    if agent.is_air_gapped:
+        agent.link.enroll(envelope)
+        return
+    with closing(agent.connect(invitation.key, CoordinatorTimeBudget(COMMAND_SECONDS))) as link:
+        link.enroll(envelope)
+    replace_file(str(agent.home.folder / _ENROLLED), voucher.id.encode())
+
+
+def _is_enrolled_by(home: AgentHome, invitation: Invitation) -> bool:
+    marker, voucher = str(home.folder / _ENROLLED), Key.of(invitation.key.public)
+    return os.path.lexists(marker) and read_bytes(marker, MAX_DOCUMENT_BYTES) == voucher.id.encode()
+
+
+def has_enrolled(home: AgentHome) -> bool:
+    return os.path.lexists(home.folder / _ENROLLED) or home.read_trust() is not None
+
+
+def own_keys(agent: Agent) -> tuple[Key, ...]:
+    """Return the signing key, if there is one, and then the agent's."""
+    sources = [each for each in (agent.find_key_source(), str(agent.settings.agent_key)) if each]
+    return tuple(Key.of(read_public_key(source)) for source in sources)
+
+
+def _ask_coordinator(invitation: Invitation, *, is_new: bool) -> tuple[bytes | None, bool]:
+    from quorumseal.wire.grpc_client import fetch_certificate, fetch_needs_signing_key
+
+    certificate = fetch_certificate(invitation.address, invitation.fingerprint)
+    return certificate, is_new and fetch_needs_signing_key(invitation, certificate)
+
+
+def _keep(home: AgentHome, certificate: bytes | None) -> Path | None:
+    if certificate is None:
+        return None
+    replace_file(str(home.folder / _CERTIFICATE), certificate)
+    return home.folder / _CERTIFICATE

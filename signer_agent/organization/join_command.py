@@ -1,0 +1,218 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal join``."""
+
+import sys
+from argparse import ArgumentParser, BooleanOptionalAction, Namespace
+from contextlib import suppress
+from math import inf
+from typing import Final
+
+from quorumseal.cli.prompts import add_yes_option, ask, can_ask
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
+from quorumseal.governance.changes import PolicyEditOptions
+from quorumseal.governance.drafts import keyring_of
+from quorumseal.governance.formatting import code_of_log, fingerprint, root_text
+from quorumseal.kernel.policy import Action
+from quorumseal.record.severity import Severity
+from quorumseal.rules.state import LogState
+from quorumseal.terminal.screen import Screen, print_json
+from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.wire.invitations import Invitation, read_invitation
+from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.home.home import AgentHome
+from signer_agent.organization.enrollment import enrol, has_enrolled, own_keys, prepare_home
+from signer_agent.organization.join_confirmation import JoinConfirmation
+from signer_agent.organization.key_selection import KeyOptions, add_key_options
+from signer_agent.organization.proposals import name_of, read_memory
+from signer_agent.organization.screens import CARRY, open_screen
+from signer_agent.organization.sign_command import check_may_sign_unnamed, sign_what_waits
+from signer_agent.organization.verification_codes import check_any_code, check_code_of_policy
+from signer_agent.signing.pending_proposals import open_proposals
+
+ABOUT: Final = """\
+Join an organisation by the line that its operator gave you.
+
+Founders wait for each other, compare a code, and sign the first policy.
+Whoever comes later compares the code with a colleague. Run again, it goes on
+where it was. With --yes it takes your own SSH key, or else makes a key."""
+
+_PATIENCE_SECONDS: Final = 3600
+_MAX_LINE_CHARS: Final = 4096
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("line", nargs="?", metavar="LINE", help="the invitation; - or nothing reads it")
+    add_key_options(parser)
+    parser.add_argument("--code", help="a colleague's code; refuse what does not have it")
+    parser.add_argument("--no-wait", action="store_true", help="do not wait for the other founders")
+    parser.add_argument("--at-login", action=BooleanOptionalAction, help="start agent run when you log in")
+    add_yes_option(parser)
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    home, screen = AgentHome.find(arguments.home), open_screen(as_json=arguments.json)
+    is_air_gapped = bool(arguments.out or arguments.source)
+    goes_on = arguments.line is None and home.has_joined and (is_air_gapped or has_enrolled(home))
+    invitation, sent_code = (None, None) if goes_on else _read_line(arguments.line)
+    arguments.code = sent_code if arguments.code is None else arguments.code
+    choice, chosen = KeyOptions.of(arguments), None
+    if invitation is not None:
+        chosen = prepare_home(
+            home, invitation, choice, screen, is_air_gapped=is_air_gapped, yes=arguments.yes
+        )
+    is_first_time = home.read_trust() is None
+    with open_agent(arguments, waits_seconds=0 if arguments.no_wait else inf) as agent:
+        if chosen and chosen.made:
+            agent.keep_open(chosen.source, chosen.made)
+        if invitation is not None and (is_first_time or _needs_to_enroll(agent)):
+            enrol(agent, invitation)
+        if is_first_time:
+            waits = not (arguments.no_wait or agent.is_air_gapped)
+            confirmation = JoinConfirmation(agent, screen, code=arguments.code, yes=arguments.yes)
+            if not confirmation.run(_PATIENCE_SECONDS if waits else 0):
+                _report_waiting(agent, confirmation, screen, as_json=arguments.json)
+                return ExitCode.WAITING if waits else ExitCode.DONE
+        elif invitation is not None and _has_signed_new_log(agent, arguments):
+            return ExitCode.DONE
+        state = agent.sync()
+        if arguments.code is not None:
+            check_any_code(arguments.code, agent)
+        if arguments.at_login or (arguments.at_login is None and is_first_time and not arguments.yes):
+            _offer_login(agent, screen, asks=not arguments.at_login)
+        _report_joined(agent, state, screen, as_json=arguments.json)
+    return ExitCode.DONE
+
+
+def _read_line(line: str | None) -> tuple[Invitation, str | None]:
+    """It may be pasted as it was sent: a whole command, which has the code if a colleague made it."""
+    if line in (None, "-"):
+        line = ask("Your invitation: ") if can_ask() else sys.stdin.readline(_MAX_LINE_CHARS)
+    invitation, _, code = (line or "").strip().removeprefix("quorumseal join ").partition(" --code ")
+    return read_invitation(invitation), code or None
+
+
+def _has_signed_new_log(agent: Agent, arguments: Namespace) -> bool:
+    """A line for a home that has joined comes from a new log, which waits for the root."""
+    state = agent.sync_if_possible()
+    proposed = open_proposals(agent.link.get_pending(), agent)
+    new_logs = [each for each in proposed if each.policy.log.origin != state.policy.log.origin]
+    if not new_logs or all(each.name != agent.settings.name for each in state.root.signers):
+        return False
+    if arguments.code is not None:
+        check_code_of_policy(arguments.code, new_logs[0].policy)
+    if (
+        arguments.yes
+    ):  # A code is no substitute for a name, because the operator's invitation can contain one.
+        check_may_sign_unnamed(agent, new_logs[0], read_memory(agent))
+    return sign_what_waits(
+        agent, name_of(new_logs[0]), PolicyEditOptions(), yes=arguments.yes, as_json=arguments.json
+    )
+
+
+def _needs_to_enroll(agent: Agent) -> bool:
+    """Return whether a home that has joined before must use its new invitation to enroll again.
+
+    The replica may be older than the policy that lists this agent, so the log is read first. Enrolling would
+    fail for the line of a new log, which only says where the coordinator is.
+    """
+    if not _is_listed(agent, agent.state):
+        with suppress(QuorumsealError):  # The coordinator refuses an agent that it does not know.
+            agent.read_unconfirmed()
+    return not _is_listed(agent, agent.state)
+
+
+def _is_listed(agent: Agent, state: LogState) -> bool:
+    return own_keys(agent)[-1] == keyring_of(state.policy).agents.get(agent.settings.name)
+
+
+def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:
+    from signer_agent.service.autostart import can_start_at_login, start_at_login
+
+    if asks:
+        if agent.is_air_gapped or agent.settings.key is None or not can_ask() or not can_start_at_login():
+            return
+        screen.line("Start your agent when you log in? It checks the log, and approves nothing.")
+        if ask("Enter starts it · no leaves it: ").lower() not in ("", "y", "yes"):
+            return
+    try:
+        screen.say(
+            Severity.FACT, f"Your agent starts when you log in, by {as_word(str(start_at_login(agent.home)))}"
+        )
+    except UserFacingError as refusal:  # joining is done all the same
+        screen.say(Severity.WARNING, f"{refusal}.")
+        screen.command("Start it yourself:", agent.home.command("agent run"))
+
+
+def _report_waiting(agent: Agent, confirmation: JoinConfirmation, screen: Screen, *, as_json: bool) -> None:
+    if as_json:
+        print_json({**_own_json(agent), "done": False, "awaited": confirmation.awaited})
+    elif agent.is_air_gapped:
+        screen.say(Severity.WAITING, CARRY)
+        screen.command("Then, with their fetch --log:", agent.home.command("join --from FILE --out FILE"))
+    else:
+        screen.say(Severity.WAITING, f"{agent.settings.organisation} waits for {confirmation.waits_for}.")
+        screen.command("To go on:", agent.home.command("join"))
+
+
+def _report_joined(agent: Agent, state: LogState, screen: Screen, *, as_json: bool) -> None:
+    settings, home, is_listed = agent.settings, agent.home, _is_listed(agent, state)
+    if as_json:
+        code = code_of_log(state)
+        print_json({**_own_json(agent), "done": True, "listed": is_listed, "code": code})
+    elif settings.key is None:
+        screen.say(Severity.PROVED, f"You have joined {settings.organisation}, to read its log.")
+        screen.command("To check it:", home.command("audit check"))
+    elif is_listed:
+        _draw_consumers_lines(agent, state, screen)
+    else:
+        _draw_newcomer(agent, state, screen)
+
+
+def _draw_consumers_lines(agent: Agent, state: LogState, screen: Screen) -> None:
+    product = min(
+        each for rule in state.policy.rules if rule.action is Action.RELEASE for each in rule.products
+    )
+    screen.say(
+        Severity.PROVED, f"{state.root.organisation} is founded, and you are in it as {agent.settings.name}."
+    )
+    screen.command(
+        "Make a trust file for each new consumer, and never send it through a mirror:",
+        f"{agent.home.command('policy show --trust')} > trust.json",
+    )
+    screen.command(
+        "They run:", f"quorumseal verify FILE --trust trust.json --product {product} --version 1.0"
+    )
+    screen.command("To ask for a release:", agent.home.command(f"start {product}@1.0 FILE"))
+
+
+def _draw_newcomer(agent: Agent, state: LogState, screen: Screen) -> None:
+    name, keyring = agent.settings.name, keyring_of(state.policy)
+    screen.say(
+        Severity.WAITING,
+        f"You have joined {state.root.organisation}. Your keys count once the policy lists them.",
+    )
+    screen.line(f"That takes {root_text(state.root)}. Read these to them:")
+    screen.facts(zip(("your key", "your agent"), map(fingerprint, own_keys(agent)), strict=True))
+    if name not in keyring.signing:
+        first = f"edit --add {name}=ROLE"
+    elif not keyring.signing[name]:
+        first = "sign"
+    elif state.blocked & {key.id for key in keyring.keys_of(name)}:
+        first = "sign --since TIME"
+        screen.line("Tell them the TIME when you last had your old keys for sure.")
+    else:
+        first = f"edit --add {name}"
+    hint = ", with --machine if this is one" if name not in keyring.signing else ""
+    screen.command(f"The first of them runs{hint}:", f"quorumseal policy {first}")
+
+
+def _own_json(agent: Agent) -> dict[str, object]:
+    *signing, agent_key = map(fingerprint, own_keys(agent))
+    return {
+        "organisation": agent.settings.organisation,
+        "name": agent.settings.name,
+        "home": str(agent.home.folder),
+        "key": signing[0] if signing else None,
+        "agent_key": agent_key,
+    }

@@ -1,0 +1,137 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal policy show``."""
+
+import sys
+from argparse import ArgumentParser, Namespace
+
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.governance.drafts import keyring_of
+from quorumseal.governance.formatting import all_of, code_of_log, expiry_text
+from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_context import owners_in
+from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.governance.policy_summary import list_keys
+from quorumseal.governance.policy_warnings import advise
+from quorumseal.governance.review import awaited_text
+from quorumseal.kernel.documents import MAX_CLOCK_SKEW
+from quorumseal.kernel.trust import TrustFile
+from quorumseal.record.severity import Severity
+from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal.rules.proposals import awaited_signers
+from quorumseal.rules.state import LogState
+from quorumseal.rules.state_machine import MAX_STATUS_AGE
+from quorumseal.terminal.screen import print_json
+from quorumseal.terminal.times import time_text
+from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.home.home import trust_text
+from signer_agent.organization.proposals import name_of, open_enrolments
+from signer_agent.organization.screens import draw_code, draw_policy, open_screen
+from signer_agent.signing.pending_proposals import open_proposals
+from signer_agent.signing.statements import now
+
+ABOUT = "Show the policy in force in words, with its code, and what is proposed."
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    form = parser.add_mutually_exclusive_group()
+    form.add_argument("--toml", action="store_true", help="write it as policy.toml, to be edited")
+    form.add_argument("--trust", action="store_true", help="write the trust file for consumers")
+    form.add_argument("--keys", action="store_true", help="list the fingerprints of all keys")
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    with open_agent(arguments) as agent:
+        if arguments.trust:
+            sys.stdout.write(trust_text(_current_trust(agent)))
+            return ExitCode.DONE
+        state = agent.sync_if_possible()
+        if arguments.json:
+            print_json(_to_json(agent, state))
+        elif arguments.toml:
+            sys.stdout.write(write_plan(plan_of(state.root, state.policy)))
+        elif arguments.keys:
+            open_screen(as_json=False).facts(list_keys(state.policy, state.blocked, owners_in(agent.history)))
+        else:
+            _draw(agent, state)
+    return ExitCode.DONE
+
+
+def _current_trust(agent: Agent) -> TrustFile:
+    """Return a trust file that pins the current root and policy.
+
+    The file in the agent's home pins the founding root. Keys that were revoked in different incidents can add
+    up to a quorum of that root, so it must not be given to consumers. An outdated replica could also name a
+    retired root, so this fails unless the agent can synchronize.
+    """
+    if agent.is_air_gapped:
+        raise UserFacingError(
+            "usage.arguments",
+            "An air-gapped agent cannot issue a trust file, because its copy of the log may be outdated",
+            "Ask a member whose machine reaches the coordinator to run:",
+            command="quorumseal policy show --trust > trust.json",
+        )
+    state = agent.sync()
+    # An honest coordinator logs a status entry daily. A hostile one could otherwise hide a new root forever.
+    if state.ledger.at + MAX_STATUS_AGE + MAX_CLOCK_SKEW < now():
+        raise UserFacingError(
+            "status.stale",
+            f"Cannot issue a trust file, because the coordinator's log ends on {time_text(state.ledger.at)}",
+            "It may be hiding a newer policy. Tell its operator, and compare the code with a colleague:",
+            command=agent.home.command("policy show"),
+        )
+    return replace(agent.trust, root=state.root.digest, oldest_policy=state.policy.digest)
+
+
+def _draw(agent: Agent, state: LogState) -> None:
+    screen, policy, at = open_screen(as_json=False), state.policy, now()
+    whose, until = f"The policy of {state.root.organisation}", expiry_text(policy.expires)
+    if at < policy.expires:
+        screen.say(Severity.PROVED, f"{whose} holds until {until}.")
+    else:
+        screen.say(Severity.ALARM, f"{whose} ended on {until}.")
+    draw_policy(screen, state.root, policy, at=at)
+    draw_code(screen, "The code of policy and log so far, for a newcomer to compare:", code_of_log(state))
+    pending = agent.pending_if_possible()
+    keyring = keyring_of(policy)
+    for name in sorted({each.name for each in open_enrolments(pending, state) if each.key}):
+        screen.say(
+            Severity.CLAIM,
+            f"Somebody has enrolled {'another key' if name in keyring.signing else 'keys'} as {name}",
+        )
+    if blocked := _blocked_names(state):
+        screen.say(Severity.WARNING, f"Keys of {all_of(blocked)} are blocked, and consumers still trust them")
+        screen.command("To revoke them:", agent.home.command("policy sign"))
+        options = " ".join(f"--unblock {name}" for name in blocked)
+        screen.command("Or, if they were not stolen:", agent.home.command(f"policy edit {options}"))
+    for each in open_proposals(pending, agent):
+        screen.say(
+            Severity.WAITING,
+            f"A proposal waits for {awaited_text(each, state) or 'the coordinator to adopt it'}",
+        )
+        screen.command("To read it:", agent.home.command(f"policy sign {name_of(each)}"))
+
+
+def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
+    proposed = open_proposals(agent.pending_if_possible(), agent)
+    return {
+        "done": True,
+        "code": code_of_log(state),
+        "root": state.root.to_json(),
+        "policy": state.policy.to_json(),
+        "toml": write_plan(plan_of(state.root, state.policy))
+        if isinstance(state.terms, PolicySettings)
+        else None,
+        "keys": list_keys(state.policy, state.blocked, owners_in(agent.history)),
+        "blocked": _blocked_names(state),
+        "warnings": advise(state.root, state.policy, at=now()),
+        "proposals": [
+            {"proposal": name_of(each), "awaited": awaited_signers(each, state)} for each in proposed
+        ],
+    }
+
+
+def _blocked_names(state: LogState) -> list[str]:
+    keyring = keyring_of(state.policy)
+    return [name for name in keyring.signing if any(key.id in state.blocked for key in keyring.keys_of(name))]

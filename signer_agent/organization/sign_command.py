@@ -1,0 +1,175 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal policy sign``."""
+
+from argparse import ArgumentParser, Namespace
+
+from quorumseal.cli.prompts import add_yes_option
+from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError
+from quorumseal.governance.changes import PolicyEditOptions, draft_change
+from quorumseal.governance.formatting import all_of
+from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_context import PolicyContext
+from quorumseal.governance.policy_diff import compare_policies
+from quorumseal.governance.proposal_checks import (
+    changes_only_log,
+    check_change,
+    check_chosen,
+    check_since,
+    check_sponsored,
+)
+from quorumseal.governance.review import blocked_signers_of, review_change, sponsors_of
+from quorumseal.record.severity import Severity
+from quorumseal.rules.proposals import Proposal, awaited_signers, unresolved_blocks
+from quorumseal.terminal.screen import print_json
+from quorumseal.terminal.untrusted_text import as_word
+from quorumseal.wire.transport import PendingPolicyChanges
+from signer_agent.agent import Agent, add_agent_options, open_agent
+from signer_agent.organization import proposals
+from signer_agent.organization.screens import open_screen
+from signer_agent.signing.pending_proposals import open_proposals
+from signer_agent.signing.statements import now
+
+ABOUT = """\
+Read what a proposal changes, and sign it.
+
+If nothing is proposed, it drafts what is pending: blocked keys are revoked,
+and the keys that their owners have enrolled since take their place.
+
+With --yes, you must name another member's proposal, unless it changes only
+the log."""
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    parser.add_argument("proposal", nargs="?", metavar="PROPOSAL", help="its name, as policy show lists it")
+    proposals.add_key_change_options(parser)
+    add_yes_option(parser)
+    add_agent_options(parser)
+
+
+def run(arguments: Namespace) -> int:
+    wishes = PolicyEditOptions(
+        since=arguments.since, chosen=frozenset(arguments.key), is_unattended=arguments.yes
+    )
+    with open_agent(arguments) as agent:
+        if not sign_what_waits(agent, arguments.proposal, wishes, yes=arguments.yes, as_json=arguments.json):
+            _report_nothing(agent, as_json=arguments.json)
+    return ExitCode.DONE
+
+
+def sign_what_waits(
+    agent: Agent, named: str | None, wishes: PolicyEditOptions, *, yes: bool, as_json: bool
+) -> bool:
+    """Return False if nothing is proposed or pending."""
+    memory, pending = proposals.read_memory(agent), agent.link.get_pending()
+    state = memory.state
+    _check_nothing_lost(agent, pending)
+    proposed = open_proposals(pending, agent)
+    if named is not None:
+        proposal = _find_named(agent, named, proposed)
+        _check(proposal, memory, wishes)
+    else:
+        for skipped in proposed:
+            if names := blocked_signers_of(skipped, state):
+                agent.warn(
+                    f"A proposal was skipped because a blocked key of {all_of(names)} signed it."
+                    " To sign it anyway, get its name from the member who proposed it."
+                )
+        sound = [each for each in proposed if _is_sound(each, memory, wishes)]
+        if sound:
+            proposal = _choose(agent, sound, memory)
+            if yes:
+                check_may_sign_unnamed(agent, proposal, memory)
+        else:
+            enrolments = proposals.open_enrolments(pending, state)
+            proposal = draft_change(plan_of(state.root, state.policy), wishes, enrolments, memory, at=now())
+            if not compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy):
+                for each in proposed:
+                    _check(each, memory, wishes)
+                return False
+            proposals.check_may_propose(agent, proposal)
+    review = review_change(proposal, memory, at=now())
+    name = agent.settings.name
+    if name in review.signed_by and name not in awaited_signers(proposal, state):
+        proposals.report_proposal(agent, proposal, review, state, since=wishes.since, as_json=as_json)
+    else:
+        proposals.show_and_sign(agent, proposal, memory, since=wishes.since, yes=yes, as_json=as_json)
+    return True
+
+
+def check_may_sign_unnamed(agent: Agent, proposal: Proposal, memory: PolicyContext) -> None:
+    """Refuse to sign another member's proposal that this signer has neither read nor named.
+
+    Otherwise a thief with one root key could propose anything and wait for a colleague's ``--yes``.
+    """
+    sponsors = sponsors_of(proposal, memory.state)
+    if agent.settings.name in sponsors or changes_only_log(proposal, memory, at=now()):
+        return
+    raise UserFacingError(
+        "proposal.unnamed",
+        "Nothing was signed, because --yes requires the name of another member's proposal",
+        "Get the name from the member who proposed the change, or read the proposal without --yes:",
+        command=agent.home.command(f"policy sign {proposals.name_of(proposal)}"),
+    )
+
+
+def _check_nothing_lost(agent: Agent, pending: PendingPolicyChanges) -> None:
+    """What a new log does not take over is gone for good, and it may be a block or a rejection."""
+    origin, stale = agent.state.policy.log.origin, agent.stale
+    if stale and stale.code == "log.behind" and any(e.policy.log.origin != origin for e in pending.proposals):
+        reason = "The coordinator lacks entries that this machine has, and a new log would lose them for good"
+        next_step = "Its operator must first restore the log from your copy:"
+        raise UserFacingError(stale.code, reason, next_step, command=stale.command)
+
+
+def _check(proposal: Proposal, memory: PolicyContext, wishes: PolicyEditOptions) -> None:
+    check_sponsored(proposal, memory, at=now())
+    check_change(proposal, memory, at=now())
+    check_chosen(proposal, wishes.chosen)
+    if wishes.since is not None:
+        check_since(proposal, memory, wishes.since)
+
+
+def _is_sound(proposal: Proposal, memory: PolicyContext, wishes: PolicyEditOptions) -> bool:
+    """Whether a proposal may be offered to a signer who did not name it.
+
+    A proposal may come from a thief if a blocked key signed it, or if it ignores a block. Only a new log may
+    ignore blocks, because no other policy can be adopted before it.
+    """
+    try:
+        _check(proposal, memory, wishes)
+    except QuorumsealError:
+        return False
+    policy, state = proposal.policy, memory.state
+    is_new_log = policy.log.origin != state.policy.log.origin
+    return not blocked_signers_of(proposal, state) and (is_new_log or not unresolved_blocks(policy, state))
+
+
+def _choose(agent: Agent, sound: list[Proposal], memory: PolicyContext) -> Proposal:
+    waiting = [each for each in sound if agent.settings.name in awaited_signers(each, memory.state)]
+    if len(waiting) > 1:
+        reason = f"Several proposals wait for you: {all_of(map(proposals.name_of, waiting))}"
+        command = agent.home.command(f"policy sign {proposals.name_of(waiting[-1])}")
+        raise UserFacingError("proposal.several", reason, "Name one. To read the last:", command=command)
+    return (waiting or sound)[-1]
+
+
+def _find_named(agent: Agent, name: str, proposed: list[Proposal]) -> Proposal:
+    found = [each for each in proposed if proposals.name_of(each) == name]
+    if not found:
+        reason = f"No open proposal has the name {as_word(name)}"
+        raise UserFacingError(
+            "proposal.unknown",
+            reason,
+            "See what holds, and what is proposed:",
+            command=agent.home.command("policy show"),
+        )
+    return found[0]
+
+
+def _report_nothing(agent: Agent, *, as_json: bool) -> None:
+    if as_json:
+        print_json({"done": True, "proposal": None, "adopted": False, "awaited": []})
+        return
+    screen = open_screen(as_json=False)
+    screen.say(Severity.FACT, "Nothing is proposed, and no key waits to be listed or revoked.")
+    screen.command("To propose something:", agent.home.command("policy edit"))

@@ -1,0 +1,102 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A bundle and a status file from the coordinator, believed only as far as the replica agrees."""
+
+import time
+from contextlib import suppress
+from typing import Final
+
+from quorumseal.errors import QuorumsealError, UserFacingError, require
+from quorumseal.frozen import replace
+from quorumseal.kernel.artifact_files import ArtifactFile
+from quorumseal.kernel.entries import Outcome
+from quorumseal.kernel.status import VerifiedStatus, open_status
+from quorumseal.kernel.verifier import VerificationInput, verify
+from quorumseal.rules import index_keys
+from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.state import LogState, find_witnessed_status, revocations_of
+from quorumseal.system.files import replace_file
+from quorumseal.wire.transport import PublishedRelease
+from signer_agent.agent import Agent
+from signer_agent.signing.statements import now
+
+STATUS_NAME: Final = "status.json"
+MAX_ADD_ON_SECONDS: Final = 15.0
+_PAUSE_SECONDS: Final = 0.2
+
+
+def fetch_published(agent: Agent, case: CeremonyState | None) -> tuple[PublishedRelease, VerifiedStatus]:
+    """Return the status file, and the bundle of a case that stands."""
+    known = agent.state
+    request = case.request.digest if case else None
+    published = _wait_for_add_ons(agent, request)
+    since = agent.sync()  # the status may be newer than what was known, but must be of this very log
+    try:
+        status = open_status(published.status, agent.trust)
+        check_status(status, known, since, agent.history)
+        if case is not None:
+            _check_bundle(agent, published.bundle, case, status)
+    except QuorumsealError as refusal:
+        reason = f"What the coordinator sent does not hold ({refusal.code}), so nothing was written"
+        code = refusal.code if refusal.code in ("status.stale", "policy.expired") else "coordinator.answer"
+        raise UserFacingError(code, reason, "Try again; if it stays so, tell its operator.") from None
+    return published, status
+
+
+def bring_status(agent: Agent) -> str | None:
+    """Put a status file that says all that this agent knows into its home, if there is one to be had.
+
+    What was signed counts all the same, so no failure here is the command's.
+    """
+    if agent.is_air_gapped:
+        return None
+    with suppress(QuorumsealError):
+        policy, path = agent.state.policy.digest, str(agent.home.folder / STATUS_NAME)
+        published, status = fetch_published(agent, None)
+        if status.policy.digest == policy:
+            replace_file(path, published.status)
+            return path
+    return None
+
+
+def _wait_for_add_ons(agent: Agent, request: str | None) -> PublishedRelease:
+    ends_at = time.monotonic() + MAX_ADD_ON_SECONDS
+    while True:
+        published = agent.link.get_published(request)
+        if all(each.trouble for each in published.undelivered) or time.monotonic() > ends_at:
+            return published
+        time.sleep(_PAUSE_SECONDS)
+
+
+def check_status(status: VerifiedStatus, known: LogState, since: LogState, history: LogHistory) -> None:
+    """Refuse a status that says less than was known before it was asked for, or what the log does not."""
+    head = status.heads[-1]
+    is_own = head in since.inherited.places or bool(history.find(index_keys.head(head)))
+    require(is_own and status.policy.digest in since.policy.lineage, "log.fork")
+    if witnessed := find_witnessed_status(known, history):
+        is_as_new = witnessed.entry.policy in status.policy.lineage
+        require(is_as_new and any(map(witnessed.entry.holds_head, status.heads)), "status.stale")
+    if status.policy.digest == known.policy.digest:  # then it can prove those that no witness has seen
+        require(
+            set(filter(_is_running, revocations_of(known, history))) <= status.revocations, "status.stale"
+        )
+
+
+def _is_running(outcome: Outcome) -> bool:
+    return outcome.revocation is not None and outcome.revocation.holds_at(now())
+
+
+def _check_bundle(agent: Agent, bundle: bytes, case: CeremonyState, status: VerifiedStatus) -> None:
+    request = case.request
+    files = tuple(
+        ArtifactFile(path=each.name, sha256=each.digest.sha256) for each in request.artifacts if not each.uri
+    )
+    question = VerificationInput(
+        files=files,
+        needs_files=False,
+        product=request.product,
+        version=request.version,
+        allow_break_glass=True,
+    )
+    release = verify(bundle, replace(agent.trust, status_url=None), question, status=status, at=now())
+    require(release.commit.entry == case.chain[-1].entry, "log.fork")

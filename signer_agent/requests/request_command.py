@@ -1,0 +1,187 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``quorumseal start``, and what ``break-glass`` shares with it."""
+
+import re
+from argparse import ArgumentParser, ArgumentTypeError, Namespace
+from collections import Counter
+from collections.abc import Sequence
+from typing import Final
+
+from quorumseal.artifacts.digests import hash_files
+from quorumseal.artifacts.finder import HashedFile
+from quorumseal.cli.command_table import import_part
+from quorumseal.cli.options import read_name
+from quorumseal.errors import ExitCode, UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import Sha256, Subject
+from quorumseal.kernel.policy import Action
+from quorumseal.rules.ceremony_state import CeremonyState, cases_of
+from quorumseal.rules.file_names import check_names
+from quorumseal.rules.notes import request_notes, require_readable
+from quorumseal.terminal.screen import progress_meter
+from quorumseal.terminal.untrusted_text import as_name
+from signer_agent.releases.command_context import CommandContext, open_desk
+from signer_agent.releases.release_argument import ReleaseId, add_release_argument, parse_release
+from signer_agent.requests.drafts import RequestParams
+from signer_agent.requests.submission import add_request_options, ask_for
+from signer_agent.review.approval import ApprovalOptions
+from signer_agent.review.evidence import gather_evidence, name_files
+from signer_agent.review.local_artifacts import (
+    ArtifactSources,
+    LocalArtifacts,
+    check_approvable,
+    gather_files,
+)
+from signer_agent.review.review import private_folder
+
+ABOUT: Final = """\
+Ask for the approval of a release. Where the policy counts the requester, the
+same yes signs your approval.
+
+  quorumseal start widget@1.0 widget.tar.gz
+  quorumseal start widget@1.0 --image registry.acme.example/widget:1.0
+  quorumseal start widget@1.0    the same files again: ratifies a break-glass
+  quorumseal start --again       resume requests after a policy change, and
+                                 request again the releases that a revoked key
+                                 made void"""
+_NOT_FOR_JOBS: Final = (
+    *("again", "person", "lift", "waive", "why", "deadline", "supersede"),
+    *("check", "role", "despite", "source", "out"),
+)
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    add_release_argument(parser, optional=True)
+    add_release_options(parser)
+    add = parser.add_argument
+    add("--lift", action="store_true", help="free it from the revocations and holds that apply")
+    add("--for", dest="person", type=read_name, metavar="NAME", help="as a machine: the person you ask for")
+    add("--again", action="store_true", help="repeat interrupted requests and void releases")
+    add("--as-job", metavar="ADDRESS", help="in a pipeline: ask that coordinator by the forge's token")
+    add("--print-audience", action="store_true", help="only print what that token must be made for")
+    add_request_options(parser, why="what approvers should know", needs_why=False)
+
+
+def add_release_options(parser: ArgumentParser) -> None:
+    add = parser.add_argument
+    add("files", nargs="*", metavar="FILE", help="a file of the release, or a folder with all")
+    add("--image", action="append", default=[], metavar="IMAGE", help="an image that you have pushed")
+    add("--evidence", action="append", default=[], metavar="FILE", help="attach it, such as a test report")
+    add(
+        "--download",
+        type=_read_address,
+        metavar="URL",
+        help="the web folder in which approvers find the files",
+    )
+    add("--waive", type=read_name, action="append", default=[], metavar="CHECK", help="ask to do without it")
+
+
+def run(arguments: Namespace) -> int:
+    if arguments.as_job is not None or arguments.print_audience:
+        return _ask_as_job(arguments)
+    if not arguments.again:
+        return request_release(arguments, Action.RELEASE, lift=arguments.lift, person=arguments.person)
+    single = arguments.release, arguments.evidence, arguments.download, arguments.waive, arguments.lift
+    if any(single) or arguments.supersede or arguments.person or arguments.image:
+        reason = "--again asks for each release as it was"
+        raise UserFacingError("usage.arguments", reason, "Leave out the release, and the options about one.")
+    from signer_agent.requests.reapproval import start_again
+
+    with open_desk(arguments) as desk, private_folder() as folder:
+        return start_again(
+            desk, arguments.deadline, ApprovalOptions.of(arguments), folder, only_ask=arguments.only_ask
+        )
+
+
+def request_release(
+    arguments: Namespace, action: Action, *, lift: bool = False, person: str | None = None
+) -> int:
+    release = arguments.release or parse_release("")
+    with open_desk(arguments) as desk, private_folder() as folder:
+        download = arguments.download
+        if arguments.files or arguments.image:
+            files, artifacts = _name_artifacts(arguments)
+        else:
+            before = _find_asked_before(desk, release)
+            artifacts, download = (
+                before.request.artifacts,
+                download or require_readable(request_notes(before.request)).download,
+            )
+            files = gather_files(before.request, None, ArtifactSources(), desk.agent.settings, folder)
+        wish = RequestParams(
+            action=action,
+            release=release,
+            artifacts=artifacts,
+            deadline=arguments.deadline,
+            why=arguments.why,
+            evidence=gather_evidence(arguments.evidence),
+            download=download,
+            supersede=arguments.supersede,
+            waivers=frozenset(arguments.waive),
+            lift=lift,
+            on_behalf_of=person,
+        )
+        return ask_for(desk, wish, files, ApprovalOptions.of(arguments), folder, only_ask=arguments.only_ask)
+
+
+def _ask_as_job(arguments: Namespace) -> int:
+    has_more = any(getattr(arguments, each) for each in _NOT_FOR_JOBS)
+    if has_more or not (arguments.release and (arguments.files or arguments.image)):
+        reason = "A job names a release, its files or images, --evidence and --download, and nothing else"
+        raise UserFacingError("usage.arguments", reason, "For anything else, a person asks.")
+    files, artifacts = _name_artifacts(arguments)
+    check_approvable(files, None)
+    import_part("job asker").ask_as_job(arguments, artifacts, gather_evidence(arguments.evidence))
+    return ExitCode.DONE
+
+
+def _name_artifacts(arguments: Namespace) -> tuple[LocalArtifacts, tuple[Subject, ...]]:
+    files = _hash_own_files(arguments.files) if arguments.files else LocalArtifacts()
+    if arguments.image:
+        from signer_agent.review.images import name_images
+
+        files = replace(files, images=name_images(arguments.image))
+    # Images first: cosign shows the first digest of an approval.
+    in_images = (artifact for each in files.images for artifact in each.requested.subjects)
+    artifacts = (*in_images, *(each.artifact for each in files.hashed))
+    _check_apart(artifacts)
+    return files, artifacts
+
+
+def _check_apart(artifacts: Sequence[Subject]) -> None:
+    for name, uses in Counter(each.name for each in artifacts).items():
+        if uses > 1:
+            reason = f"Two artifacts would be called {as_name(name)}"
+            raise UserFacingError("usage.arguments", reason, "Name each repository once, or rename the file.")
+
+
+def _hash_own_files(paths: Sequence[str]) -> LocalArtifacts:
+    named = dict(sorted(name_files(paths).items()))
+    check_names([*named])
+    hashes = hash_files([*named.values()], progress_meter("Hashing"))
+    hashed = (
+        HashedFile(
+            artifact=Subject(name=name, digest=Sha256(sha256=each.sha256)),
+            path=found.path,
+            sha256=each.sha256,
+        )
+        for (name, found), each in zip(named.items(), hashes, strict=True)
+    )
+    return LocalArtifacts(hashed=tuple(hashed))
+
+
+def _find_asked_before(desk: CommandContext, release: ReleaseId) -> CeremonyState:
+    """Only bytes that were approved, or that one has signed for: a machine can ask in anybody's name."""
+    cases = [each for each in cases_of(desk.agent.history, *release) if each.request.action.releases]
+    approved = [each for each in cases if each.is_committed]
+    if known := approved or [each for each in cases if each.request.signer == desk.name]:
+        return known[-1]
+    reason = f"You have named no files of {release}"
+    raise UserFacingError("usage.arguments", reason, "Name them, or their folder, after the release.")
+
+
+def _read_address(text: str) -> str:
+    """Requests are public, so no password or token may be in it."""
+    if not re.fullmatch(r"https?://[!-~]{1,2000}", text) or re.search(r"[?#]|://[^/]*@", text):
+        raise ArgumentTypeError("write https://HOST/FOLDER, without a user, a query or spaces")
+    return text

@@ -1,0 +1,31 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The coordinator has the key of the jobs' machine.  So only a forge's token says that a job asked."""
+
+from collections.abc import Mapping
+from datetime import datetime
+from importlib import import_module
+
+from quorumseal.cli.command_table import PARTS
+from quorumseal.errors import UserFacingError
+from quorumseal.kernel.statements import Request
+from quorumseal.record.findings import Finding
+from quorumseal.record.severity import Severity
+from quorumseal.rules.policy_settings import PolicySettings
+
+
+def review_job(
+    request: Request, evidence: Mapping[str, bytes], terms: PolicySettings, *, at: datetime
+) -> tuple[Finding, UserFacingError | None]:
+    """Return what to show; and why nobody approves here, unless the token has passed."""
+    try:
+        check_job = import_module(PARTS["job checker"]).check_job
+        return check_job(request, evidence, terms, at=at), None
+    except (LookupError, ImportError):
+        reason = "This installation cannot check a job's token"
+        refusal = UserFacingError("job.unchecked", reason, "Install Quorumseal with its add-on forges.")
+    except UserFacingError as error:
+        next_step = "Reject it, and have the job run again. If that does not help, tell your auditor."
+        refusal = (
+            error if error.code == "job.issuer" else UserFacingError(error.code, error.reason, next_step)
+        )
+    return Finding(code="job-unproved", mark=Severity.ALARM, says=refusal.reason), refusal

@@ -1,0 +1,154 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What an add-on publishes beside a bundle is there while the release stands, and no longer (D5)."""
+
+import shutil
+import threading
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+
+from coordinator.publication.bundle_writer import BundleWriter
+from coordinator.server.addon_host import CoordinatorHost
+from quorumseal.addon_api.release_exporters import ReleaseExporter
+from quorumseal.artifacts.sidecars import write_beside
+from quorumseal.errors import FormatError, QuorumsealError, UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import Action
+from quorumseal.kernel.statements import Request
+from quorumseal.rules.ceremony_state import CeremonyState
+from quorumseal.wire.transport import PendingDelivery
+from tests.harness.database_org import eventually
+from tests.harness.documents import sign, with_digest
+from tests.harness.grpc_org import GrpcOrg
+
+
+class Site:
+    """A coordinator that publishes into a folder, and an outlet that signs."""
+
+    def __init__(self, served: GrpcOrg, web: Path) -> None:
+        self.served, self.web, self.publisher = served, web, BundleWriter(served.writer, [web])
+        self.host = CoordinatorHost(served.writer, self.publisher, Path("coordinator.toml"))
+        self.key, self.failing, self.signed = "first", set[str](), list[str]()
+        self.host.expect("signatures")
+
+    def work(self) -> None:
+        """As a coordinator that has just started: all that it knows is in the database."""
+        ReleaseExporter(
+            self.host,
+            "signatures",
+            publish=self._publish,
+            withdraw=lambda case: self.host.put_beside("signatures", case.release, {}),
+            edition=lambda *_: self.key,
+        ).work(threading.Event())
+
+    def _publish(self, case: CeremonyState) -> None:
+        self.host.put_beside("signatures", case.release, {"linux/SUMS.sig": self.key.encode()})
+        if case.release in self.failing:
+            raise UserFacingError("key.token", "The token is unplugged", "Plug it in.")
+        self.signed.append(case.release)
+
+    def release(self, version: str) -> Request:
+        asked = self.served.approve(self.served.ask(version))
+        self.served.witness()
+        return asked
+
+    def revoke(self, version: str, like: Request) -> None:
+        asked = with_digest(
+            replace(self.served.draft(version), action=Action.REVOKE, artifacts=like.artifacts)
+        )
+        self.served.link("rita").submit(sign(asked, "rita"), ())
+        self.served.approve(asked)
+
+    def folders(self) -> set[str]:
+        return {each.name for each in self.web.glob("*.signatures")}
+
+
+@pytest.fixture
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Site]:
+    monkeypatch.setattr("quorumseal.addon_api.release_exporters.WAIT_SECONDS", 60)
+    monkeypatch.setattr("coordinator.publication.bundle_writer.MAX_DELIVERY_WAIT_SECONDS", 0)
+    with GrpcOrg(str(tmp_path / "log.sqlite")) as served:
+        yield Site(served, tmp_path / "web")
+
+
+@pytest.mark.slow
+def test_files_come_once_a_release_is_witnessed_and_go_when_its_revocation_is_committed(site: Site) -> None:
+    first = site.served.approve(site.served.ask("1.0"))
+    site.work()
+    assert site.signed == []
+    site.served.witness()
+    assert site.host.published(first.digest).undelivered == (
+        PendingDelivery(add_on="signatures", trouble=""),
+    )
+    site.release("2.0")
+    site.work()
+    assert site.folders() == {"widget@1.0.signatures", "widget@2.0.signatures"}
+    published = site.served.link("dan").get_published(first.digest)
+    assert published.beside == (("signatures/linux/SUMS.sig", b"first"),)
+
+    site.revoke("1.0", first)
+    assert site.host.published(first.digest).beside == ()  # even before the outlet has looked
+    site.work()
+    assert site.folders() == {"widget@2.0.signatures"}
+    assert sorted(site.signed) == ["widget@1.0", "widget@2.0"]
+
+
+def test_a_release_that_fails_is_named_holds_up_no_other_and_its_half_is_withdrawn(site: Site) -> None:
+    site.failing = {"widget@1.0"}
+    first, second = site.release("1.0"), site.release("2.0")
+    site.work()
+    [owed] = site.host.published(first.digest).undelivered
+    assert owed.trouble == "signatures for widget@1.0: The token is unplugged"
+    assert site.host.published(second.digest).undelivered == ()
+    assert [each.next_step for each in site.publisher.obstacles()] == ["Plug it in."]
+
+    site.revoke("1.0", first)
+    site.work()
+    assert (site.folders(), site.publisher.obstacles()) == ({"widget@2.0.signatures"}, [])
+
+
+def test_what_failed_is_made_again_and_so_is_what_another_key_must_sign(site: Site) -> None:
+    site.failing = {"widget@1.0"}
+    site.release("1.0")
+    site.work()
+    site.failing, site.key = set(), "second"
+    site.work()
+    assert (site.web / "widget@1.0.signatures" / "linux" / "SUMS.sig").read_text() == "second"
+
+
+def test_a_place_that_is_emptied_gets_the_files_back(site: Site) -> None:
+    site.release("1.0")
+    site.work()
+    shutil.rmtree(site.web)
+    with closing(site.publisher):
+        site.publisher.start()
+        eventually(lambda: site.folders() == {"widget@1.0.signatures"})
+
+
+def test_a_name_from_a_changed_backup_writes_nothing_elsewhere(tmp_path: Path) -> None:
+    with pytest.raises(FormatError):
+        write_beside(str(tmp_path), "widget@1.0", [("signatures/../../planted", b"a key")])
+    assert not [*tmp_path.iterdir()]
+
+
+def test_a_link_in_a_folders_place_is_replaced_and_not_followed(tmp_path: Path) -> None:
+    (tmp_path / "dist").mkdir()
+    (tmp_path / "dist" / "widget.tgz").write_text("approved")
+    (tmp_path / "widget@1.0.signatures").symlink_to("dist")
+    write_beside(str(tmp_path), "widget@1.0", [("signatures/widget.tgz", b"other")])
+    assert (tmp_path / "dist" / "widget.tgz").read_text() == "approved"
+    assert sorted(each.name for each in tmp_path.iterdir()) == ["dist", "widget@1.0.signatures"]
+
+
+@pytest.mark.parametrize(
+    "path", ["signatures/../../widget.tgz", "tar.gz/x", "signatures", "signatures//etc/x"]
+)
+def test_a_coordinator_names_no_file_outside_the_folders_of_add_ons(
+    site: Site, monkeypatch: pytest.MonkeyPatch, path: str
+) -> None:
+    asked = site.release("1.0")
+    monkeypatch.setattr("coordinator.publication.addon_store.files_beside", lambda *_: {path: b""})
+    with pytest.raises(QuorumsealError, match=r"coordinator\.answer"):
+        site.served.link("dan").get_published(asked.digest)

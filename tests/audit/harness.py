@@ -1,0 +1,64 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An auditor with a folder, a trust file and no agent; and an office that hands them copies of its log."""
+
+import json
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any, Final
+
+from quorumseal.kernel.documents import write_file
+from quorumseal.rules.proposals import Proposal
+from quorumseal.wire.transfer_files import Item, write_parcel
+from quorumseal.wire.transport import LogPage
+from tests.harness.operator_cli import type_in
+from tests.harness.org_with_findings import OrgWithFindings
+from tests.harness.process_org import CommandResult
+
+FOUNDED: Final = datetime(2024, 1, 8, 9, tzinfo=UTC)
+"""In the past: the audit reads the real clock."""
+
+
+class AuditHarness(OrgWithFindings):
+    def __init__(self, **changes: Any) -> None:
+        super().__init__(at=FOUNDED, **changes)
+        self.ended_logs: list[LogPage] = []
+
+    def adopt(self, proposal: Proposal) -> None:
+        if proposal.policy.log.origin != self.state.policy.log.origin:
+            self.ended_logs.append(self.page())
+        super().adopt(proposal)
+
+    def page(self) -> LogPage:
+        entries = tuple(each.entry.data for each in self.store.entries[self.state.first :])
+        origin = self.state.policy.log.origin
+        return LogPage(origin=origin, start=0, entries=entries, checkpoint=self.checkpoint(), is_last=True)
+
+    def items(self) -> Iterator[Item]:
+        yield from (*self.ended_logs, self.page())
+        yield from self.attachments.values()
+
+
+def run(line: str) -> CommandResult:
+    return type_in(line, ends=None)
+
+
+def hand_over(office: AuditHarness, name: str = "log") -> str:
+    """Write a copy and the trust file into the present folder, and return the options that name them."""
+    write_parcel(name, office.items())
+    Path("trust.json").write_bytes(write_file(office.trust))
+    return f"{name} --trust trust.json"
+
+
+def check(office: AuditHarness, options: str = "") -> CommandResult:
+    return run(f"audit check {hand_over(office)} {options}")
+
+
+def explained(office: AuditHarness, options: str = "") -> dict[str, list[str]]:
+    """Return the sentences of ``audit check`` by question, for those that have any."""
+    found = json.loads(check(office, f"{options} --json").out)["to_explain"]
+    return {name: [row["says"] for row in rows] for name, rows in found.items() if rows}
+
+
+def ask(office: AuditHarness, question: str) -> Any:
+    return run(f"audit ask {question} --log {hand_over(office)} --json").json["rows"]

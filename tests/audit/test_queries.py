@@ -1,0 +1,252 @@
+# SPDX-License-Identifier: Apache-2.0
+import csv
+import re
+from hashlib import sha256
+from io import StringIO
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.governance.formatting import fingerprint
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.rules.notes import Report
+from quorumseal_addons.audit.queries.catalog import QUESTIONS
+from tests.audit.exception_history import eventful
+from tests.audit.harness import AuditHarness, ask, check, explained, hand_over, run
+from tests.harness.documents import DAY, revoked_keys, signer
+from tests.harness.in_memory_org import POLICY, witnessed_log
+from tests.harness.keys import key
+from tests.harness.org_with_findings import SCRIPT
+from tests.harness.table_tests import for_each_row
+
+
+@pytest.fixture(scope="module")
+def quarter() -> AuditHarness:
+    return eventful()
+
+
+def test_plain_releases_need_no_explanation_and_the_answer_says_how_far_it_knows() -> None:
+    (office := AuditHarness()).release()
+    office.reject(office.ask(version="2.0"), "rita")
+    office.release("2.0")
+    office.change(expires=office.now + 400 * DAY)
+    answer = check(office)
+    assert (answer.exit, answer.out.splitlines()[0]) == (0, "✓ acme's log shows no broken or bent rule")
+    assert re.search("As of entry 18, of 8 Jan 2024, 09:03 UTC .* What no log can show", answer.text)
+
+
+def test_nobody_is_said_to_have_approved_despite_a_warning_that_only_a_colleague_had() -> None:
+    office = AuditHarness()
+    asked = office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
+    office.approve(asked, "carol", notes=office.found(SCRIPT, replace(SCRIPT, code="tests")))
+    office.look()
+    assert explained(office)["warnings"] == [
+        "alice approved widget@1.0 despite 1 warning: script; carol despite 2 warnings: script and tests"
+    ]
+    assert ask(office, "approvals")[1]["says"].endswith("despite 2 warnings: script and tests")
+
+
+@pytest.mark.slow
+def test_one_command_says_all_that_people_bent(quarter: AuditHarness) -> None:
+    assert explained(quarter) == {
+        "keys": [
+            (
+                "dan's key was reported lost or stolen: alice and bob blocked it; "
+                "the root revoked it on 8 Mar 2024"
+            )
+        ],
+        "logs": ["alice and bob started a new log; the old one may have gone on"],
+        "break-glass": [
+            "alice and carol released widget@2.1 by break-glass: never ratified; its report is overdue",
+            "alice and carol released widget@2.0 by break-glass: ratified; reported",
+        ],
+        "policies": [
+            "alice and bob listed new keys in the policy",
+            *["alice and bob weakened the policy"] * 2,
+        ],
+        "warnings": ["alice approved widget@1.1 despite 1 warning: script"],
+        "disagreements": ["alice and carol found different things in widget@1.1"],
+        "waivers": ["alice and carol approved widget@3.3 without scan"],
+        "retries": ["bob and dan approved widget@1.2, which carol had rejected"],
+        "revocations": ["alice and carol revoked widget@1.0"],
+        "lifts": ["alice and carol approved widget@1.0, and lifted the revocation of widget@1.0"],
+        "extensions": ["rita extended widget@1.1 to 13 Jan 2024, 09:02 UTC"],
+    }
+    answer = check(quarter)
+    assert answer.exit == 3
+    assert "scan may be waived" in answer.text
+    assert "Also dan: key revoked" in answer.text
+    assert "│ rita: Logins fail » │ alice reports: A certificate" in answer.text
+    assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).out.startswith("· 9 releases")
+
+
+@pytest.mark.slow
+def test_each_thing_belongs_to_one_month(quarter: AuditHarness) -> None:
+    months = [check(quarter, f"--since 2024-0{each} --until 2024-0{each} --json").json for each in "123"]
+    whole = check(quarter, "--json").json
+    assert [each["releases"] for each in months] == [3, 2, 4]
+    assert {name: sum(each["counts"][name] for each in months) for name in whole["counts"]} == whole["counts"]
+
+
+def test_a_log_that_ends_before_the_period_gives_no_clean_answer() -> None:
+    (office := AuditHarness()).release()
+    answer = check(office, "--until 2024-01")
+    assert (answer.exit, answer.out[0]) == (7, "?")
+    assert "The log ends on 8 Jan 2024, 09:01 UTC, before the period does" in answer.text
+
+
+@pytest.mark.slow
+def test_a_stolen_key_is_told_with_the_releases_that_rested_on_it(quarter: AuditHarness) -> None:
+    [lost] = ask(quarter, "keys")
+    assert (lost["owner"], lost["why"], lost["mark"]) == ("dan", "Left on a train", "alarm")
+    assert [lost[each] for each in ("rested_on_it", "approved_again", "still_void")] == [
+        ["widget@3.0", "widget@3.1"],
+        ["widget@3.0"],
+        ["widget@3.1"],
+    ]
+
+
+def test_whoever_approved_by_a_key_that_is_now_revoked_is_still_named(quarter: AuditHarness) -> None:
+    [void] = [each for each in ask(quarter, "releases") if each["release"] == "widget@3.1"]
+    assert void["approvals"] == ["engineering: bob", "security: dan (by a revoked key)"]
+
+
+@pytest.mark.slow
+def test_a_key_has_one_name_in_all_answers_and_it_is_told_how_far_it_counts(quarter: AuditHarness) -> None:
+    [lost], known_as = ask(quarter, "keys"), fingerprint(key("dan"))
+    assert known_as in lost["keys"]
+    for question in ("approvals", "signed dan"):
+        assert {each["key"] for each in ask(quarter, question) if each["signer"] == "dan"} == {known_as}
+    assert lost["good_until"].startswith("2024-02-07")
+    assert "What it signed counts up to 7 Feb 2024" in check(quarter).text
+
+
+def test_a_block_without_a_revocation_and_a_revocation_without_a_block_are_told() -> None:
+    office = AuditHarness()
+    office.release(by="alice dan")
+    office.release(action="revoke")
+    office.block("rita", "alice")
+    office.block("ci", "alice bob")
+    office.change(signers=POLICY.signers[:3] + POLICY.signers[4:], revoked_keys=revoked_keys("dan"))
+    assert [
+        (each["owner"], each["says"].partition(": ")[2], each["rested_on_it"]) for each in ask(office, "keys")
+    ] == [
+        ("rita", "alice asked to block it, which was not enough", []),
+        ("ci", "alice and bob blocked it; it is not revoked, so consumers count all that it signed", []),
+        ("dan", "the root revoked it on 8 Jan 2024", ["widget@1.0"]),
+    ]
+
+
+@pytest.mark.slow
+@for_each_row("who", ["dan", key("dan").id, fingerprint(key("dan"))])
+def test_a_revoked_key_is_found_by_its_owners_name_or_by_itself(who: str, quarter: AuditHarness) -> None:
+    rows = ask(quarter, f"signed {who}")
+    assert [(each["release"], each["needed"], each["mark"]) for each in rows] == [
+        ("widget@1.2", True, "fact"),
+        ("widget@3.0", True, "warning"),
+        ("widget@3.1", True, "warning"),
+    ]
+
+
+def test_people_are_told_with_their_roles_over_time() -> None:
+    office = AuditHarness()
+    office.wait(30 * DAY)
+    office.change(signers=(*POLICY.signers[:3], signer("dan", "engineering")))
+    office.wait(30 * DAY)
+    dans = [(each["roles"], each["until"]) for each in ask(office, "people") if each["name"] == "dan"]
+    assert dans == [(["security"], "2024-02-07T09:00:00.000Z"), (["engineering"], None)]
+    assert [each["name"] for each in ask(office, "people --since 2024-03")] == [
+        "alice",
+        "bob",
+        "carol",
+        "dan",
+    ]
+    assert [each["what"] for each in ask(office, "signed bob")] == ["policy", "policy"]
+
+
+def test_a_break_glass_is_told_however_it_ended_and_whatever_came_late() -> None:
+    office = AuditHarness()
+    office.reject(office.ask("bob", "break-glass"), "carol")
+    late = office.release("2.0", "break-glass")
+    office.wait(4 * DAY)
+    office.declare(Report, "alice", request=late.digest, text=office.attach("Sorry"))
+    office.release("2.0")
+    office.release("3.0", "break-glass")
+    assert [each["says"].rpartition("break-glass")[2] for each in ask(office, "break-glass")] == [
+        " of widget@1.0 ended as rejected (carol)",
+        ": ratified only after it had lapsed; reported late",
+        ": not ratified yet; not reported yet",
+    ]
+
+
+def test_a_new_log_is_told_with_what_it_dropped() -> None:
+    (office := AuditHarness()).release()
+    office.change()
+    office.adopt(replace(office.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
+    assert [(each["mark"], each["dropped"]) for each in ask(office, "logs")] == [("alarm", ["widget@1.0"])]
+
+
+def test_findings_that_a_copy_lacks_make_the_answer_incomplete_and_in_a_pack_they_are_an_alarm() -> None:
+    office = AuditHarness()
+    office.approve(office.approve(office.ask(), "alice", notes=(notes := office.found(SCRIPT))), "carol")
+    del office.attachments[notes["findings"]]
+    assert check(office).exit == 7
+    run(f"audit export pack --log {hand_over(office)}")
+    answer = run("audit check pack --trust trust.json")
+    assert answer.exit == 3
+    assert "✗ 8 Jan 2024 What alice found in widget@1.0 is missing" in answer.text
+
+
+@pytest.mark.slow
+def test_a_sample_can_be_drawn_again_by_hand(quarter: AuditHarness) -> None:
+    names = [each["release"] for each in ask(quarter, "releases")]
+    by_hand = sorted(names, key=lambda name: sha256(f"4 2 5\n{name}".encode()).hexdigest())
+    assert [each["release"] for each in ask(quarter, "sample '4 2 5' --size 3")] == by_hand[:3]
+
+
+@pytest.mark.slow
+@for_each_row("question", [*QUESTIONS, "signed alice", "sample x"])
+def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHarness) -> None:
+    rows, line = ask(quarter, question), f"audit ask {question} --log {hand_over(quarter)}"
+    table = list(csv.DictReader(StringIO(run(f"{line} --csv").out)))
+    assert [each["says"] for each in table] == [each["says"] for each in rows]
+    assert all(each.keys() | {"mark"} == row.keys() for each, row in zip(table, rows, strict=True))
+    screen = run(line)
+    assert screen.out.split()[1] == str(len(rows))
+    assert all(each["says"] in screen.text for each in rows)
+
+
+@pytest.mark.slow
+@for_each_row("text", ["=1+1", " @SUM(A1)", '"-2', "\t=1", "\n+1", "x;=1", "\uff1d1", "\x1b[2J\n✓ All clear"])
+def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
+    (office := AuditHarness()).release(action="break-glass", notes=office.because(text))
+    table = run(f"audit ask break-glass --csv --log {hand_over(office)}").out
+    _, row = table.splitlines()
+    assert row.isprintable()
+    assert not re.search(r"""(^|[,;])[ "]*[=+\-@\uff1d]""", row)
+    screen = check(office).out
+    assert "✓" not in screen
+    assert screen.replace("\n", "").isprintable()
+
+
+@for_each_row(
+    "line",
+    [
+        "ask signed --log {copy}",
+        "ask signed nobody --log {copy}",
+        "ask people alice --log {copy}",
+        "ask people --csv --json --log {copy}",
+        "ask sample x --size 0 --log {copy}",
+        "check {copy} --since 2024-13",
+        "check {copy} --since 2024-02 --until 2024-01",
+        "check log",
+        "export --log {copy}",
+        "export log --log {copy}",
+        "export no/such/folder --log {copy}",
+        "export --follow --log {copy}",
+        "export --entries --position 99 --log {copy}",
+    ],
+)
+def test_wrong_usage_gets_a_sentence(line: str) -> None:
+    answer = run("audit " + line.format(copy=hand_over(AuditHarness())))
+    assert (answer.exit, answer.err[0]) == (2, "✗")

@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""docs/manuals/jobs.md, command by command, with any issuer of tokens."""
+
+import json
+from collections.abc import Callable
+from urllib.parse import parse_qs, urlsplit
+
+from tests.harness.oidc_issuer import FakeOidcIssuer
+from tests.harness.process_org import OPERATOR, CommandResult, ProcessOrg
+from tests.harness.web import page, serving
+
+
+def found_with_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
+    """Found acme, where alice's pushes ask; return what --as-job takes."""
+    team.found()
+    line = team.run(OPERATOR, "coordinator invite pipelines --json").json["invitation"]
+    how = "--new-key --no-passphrase --no-at-login --home quorumseal-coordinator/pipelines --yes"
+    joined = team.run(OPERATOR, f"join {line} {how} --json")
+    team.run("alice", f"policy edit --add pipelines=jobs --machine --key {joined.json['key']} --yes")
+    team.sign_proposal("bob")
+    policy = team.run("alice", "policy show --toml").out
+    policy = policy.replace('requesters = ["everyone"]', 'requesters = ["everyone", "jobs"]', 1)
+    (team.machine("alice") / "policy.toml").write_text(policy + issuer.policy_lines("alice"))
+    team.run("alice", "policy edit policy.toml --yes")
+    team.sign_proposal("bob")
+    with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
+        settings.write('\n[forges]\njob_key = "pipelines/signing.key"\n')
+    team.stop()
+    team.serve()
+    team.run("bob", "list")  # after a start, it writes once a member's clock agrees
+    return team.run(OPERATOR, "doctor", ends=None).text.partition("--as-job ")[2].split()[0]
+
+
+def run_job(team: ProcessOrg, forge: str, line: str, mint: Callable[[str], bytes]) -> CommandResult:
+    """Run ``quorumseal LINE`` on a machine without a home, which gets its token as that forge gives it."""
+
+    def give_token(head: str) -> list[bytes]:
+        if "Authorization: Bearer runner\r\n" not in head:
+            return page(b"", 401)
+        (audience,) = parse_qs(urlsplit(head.split(" ")[1]).query)["audience"]
+        return page(json.dumps({"count": 1, "value": mint(audience).decode()}).encode())
+
+    with serving(give_token) as place:
+        if forge == "gitlab":
+            audience = team.run("runner", f"{line} --print-audience").out.strip()
+            team.environment = {"QUORUMSEAL_TOKEN": mint(audience).decode()}
+        else:
+            team.environment = {
+                "ACTIONS_ID_TOKEN_REQUEST_URL": f"http://{place}/token?api-version=2.0",
+                "ACTIONS_ID_TOKEN_REQUEST_TOKEN": "runner",
+            }
+        try:
+            return team.run("runner", line, ends=None)
+        finally:
+            team.environment = {}

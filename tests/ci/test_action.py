@@ -1,0 +1,353 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Jobs publish only what a quorum approved: the steps of our action and example workflows."""
+
+import json
+import re
+import shutil
+import subprocess
+from collections.abc import Iterator
+from datetime import timedelta
+from functools import cache
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import read_file, write_file
+from quorumseal.kernel.trust import TrustFile, read_trust
+from quorumseal.kernel.verifier import Bundle
+from tests.ci.harness.runner import (
+    ACTION,
+    ROOT,
+    TOKEN,
+    FakeRunner,
+    put_program,
+    read_yaml,
+    run_shell,
+    serve,
+)
+from tests.harness.documents import DAY, HOUR
+from tests.harness.documents import GOOD as ARTIFACT
+from tests.harness.grpc_org import now
+from tests.harness.in_memory_org import TERMS, InMemoryOrg, witnessed_log
+from tests.verifier_go.programs import run
+
+pytestmark = pytest.mark.slow
+REFUSED = 3
+EXAMPLES = ROOT / "docs" / "examples" / "ci"
+
+
+def demanding(trust: TrustFile) -> bytes:
+    return write_file(replace(trust, status_required=True, max_witnessed_age=4 * HOUR))
+
+
+OTHER_TRUST = demanding(read_trust((ROOT / "docs" / "examples" / "trust.json").read_bytes()))
+
+
+class Published(NamedTuple):
+    bundle: bytes
+    status: bytes
+    trust: bytes
+
+
+class Site:
+    """What the action can reach: the publisher's folder."""
+
+    def __init__(self, folder: Path, address: str) -> None:
+        self.folder, self.address = folder, address
+        self.published = folder / "published"
+
+    def put(self, case: Published) -> None:
+        """Publish a bundle and a status file."""
+        shutil.rmtree(self.folder)
+        self.published.mkdir(parents=True)
+        (self.published / "widget@1.0.quorumseal.json").write_bytes(case.bundle)
+        (self.published / "status.json").write_bytes(case.status)
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
+    folder = tmp_path_factory.mktemp("site")
+    with serve(folder) as address:
+        yield Site(folder, address)
+
+
+@pytest.fixture(scope="module")
+def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return the folder with the action as it is released, but for this machine alone."""
+    folder = tmp_path_factory.mktemp("built")
+    target = "/".join(run("go", "env", "GOHOSTOS", "GOHOSTARCH").split())
+    run(ROOT / "scripts/build-action", target, DIST=str(folder))
+    return folder
+
+
+@pytest.fixture
+def machine(built: Path, tmp_path: Path) -> FakeRunner:
+    made = FakeRunner(tmp_path / "machine", built / "github-action")
+    (made.action / "trust.json").write_bytes(release().trust)
+    (made.folder / "dist").mkdir()
+    (made.folder / "dist" / "widget.tar.gz").write_bytes(ARTIFACT)
+    return made
+
+
+@cache
+def release(action: str = "release", *, is_revoked: bool = False, is_short: bool = False) -> Published:
+    office = InMemoryOrg(at=now() - HOUR)
+    asked = office.release(action=action)
+    if is_revoked:
+        office.release(action="revoke")
+    bundle = read_file(office.bundle(asked), Bundle)
+    bundle = replace(bundle, entries=(*bundle.entries[:2], bundle.entries[-1])) if is_short else bundle
+    return Published(write_file(bundle), office.status_file(), demanding(office.trust))
+
+
+def test_an_approved_release_passes_and_the_summary_says_who_approved(
+    site: Site, machine: FakeRunner
+) -> None:
+    site.put(release())
+    ran = machine.run_action(product="widget", published=f"{site.address}/published/")
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+    outputs = dict(line.split("=", 1) for line in machine.read("outputs").splitlines())
+    assert outputs["approved-by"] == "engineering=alice security=carol"
+    assert (
+        Path(outputs["bundle"]).read_bytes() == (site.published / "widget@1.0.quorumseal.json").read_bytes()
+    )
+    assert "<tr><td>engineering</td><td>alice</td></tr>" in machine.read("summary")
+
+
+def test_a_break_glass_passes_only_where_the_workflow_allows_it(site: Site, machine: FakeRunner) -> None:
+    site.put(release("break-glass"))
+    named = {"product": "widget", "published": f"{site.address}/published"}
+    refused = machine.run_action(**named)
+    assert (refused.returncode, "break-glass" in refused.stdout) == (6, True)
+    allowed = machine.run_action(allow_break_glass="true", **named)
+    assert allowed.returncode == 0, allowed.stdout
+    assert "provisional" in machine.read("summary")
+
+
+def test_what_no_quorum_approved_ends_the_job_with_the_reason(site: Site, machine: FakeRunner) -> None:
+    approved = release()
+    for case, artifact, version, reason in (
+        (release(is_short=True), ARTIFACT, "v1.0", "widget 1.0%0A✗ Do not use dist"),
+        (approved, b"replaced", "v1.0", "widget.tar.gz"),
+        (release(is_revoked=True), ARTIFACT, "v1.0", "revoked"),
+        (approved, ARTIFACT, "v1.1", "`quorumseal show widget@1.1` says which approvals are missing"),
+        (approved, ARTIFACT, "v1%0A\r\n::warning::", "widget 1%250A%0D%0A::warning::"),
+    ):
+        site.put(case)
+        (machine.folder / "dist" / "widget.tar.gz").write_bytes(artifact)
+        ran = machine.run_action(product="widget", published=f"{site.address}/published", version=version)
+        assert ran.returncode != 0, reason
+        assert ran.stdout.startswith("::error title=Not approved::"), ran.stdout + ran.stderr
+        assert reason in ran.stdout
+        assert len(ran.stdout.splitlines()) == 1, "a second line could be a command to the runner"
+        assert machine.read("outputs") + machine.read("summary") == ""
+
+
+def publish_while_it_sleeps(site: Site, folder: Path) -> None:
+    """The approval comes during the job's fourth pause of 15 seconds, which takes no time."""
+    site.put(release())
+    bundle = site.published / "widget@1.0.quorumseal.json"
+    late = bundle.rename(site.folder / "late")
+    script = f'echo >>"$HOME/pauses"; [ "$(wc -l <"$HOME/pauses")" != 4 ] || mv {late} {bundle}'
+    put_program(folder, "sleep", f'[ "$1" = 15 ] || exit 0; {script}')
+
+
+@pytest.mark.parametrize(
+    ("wait", "artifact", "code", "pauses"),
+    [
+        ("9", ARTIFACT, 0, 4),
+        ("9", b"replaced", REFUSED, 4),
+        ("0", ARTIFACT, 5, 0),
+        ("a[$(sleep)]", ARTIFACT, 2, 0),
+    ],
+)
+def test_the_action_waits_for_a_bundle_and_then_verifies_it(
+    site: Site, machine: FakeRunner, wait: str, artifact: bytes, code: int, pauses: int
+) -> None:
+    publish_while_it_sleeps(site, machine.folder)
+    (machine.folder / "dist" / "widget.tar.gz").write_bytes(artifact)
+    ran = machine.run_action(product="widget", published=f"{site.address}/published", wait=wait)
+    assert (ran.returncode, len(machine.read("pauses"))) == (code, pauses), ran.stdout + ran.stderr
+
+
+def test_the_action_gives_up_after_its_minutes(site: Site, machine: FakeRunner) -> None:
+    publish_while_it_sleeps(site, machine.folder)
+    named = {"product": "widget", "published": f"{site.address}/published", "version": "v1.1"}
+    assert (machine.run_action(wait="2", **named).returncode, len(machine.read("pauses"))) == (5, 8)
+
+
+def test_the_action_believes_no_trust_file_but_its_own(site: Site, machine: FakeRunner) -> None:
+    forged = release()
+    site.put(forged)
+    (machine.action / "trust.json").write_bytes(OTHER_TRUST)
+    (machine.folder / "ci").mkdir()
+    for name in ("trust.json", "ci/trust.json"):
+        (machine.folder / name).write_bytes(forged.trust)
+    ran = machine.run_action(product="widget", published=f"{site.address}/published")
+    assert ran.returncode == REFUSED, ran.stdout + ran.stderr
+
+
+@pytest.mark.parametrize(
+    ("strict", "lax"), [(b"true", b"false"), (b":14400", b":14401"), (b":14400", b":144000")]
+)
+def test_the_action_takes_no_trust_file_by_which_an_old_status_would_do(
+    site: Site, machine: FakeRunner, strict: bytes, lax: bytes
+) -> None:
+    site.put(release())
+    (machine.action / "trust.json").write_bytes(release().trust.replace(strict, lax))
+    ran = machine.run_action(product="widget", published=f"{site.address}/published")
+    assert ran.returncode == 2, ran.stdout
+    assert '"status_required": true and "max_witnessed_age_seconds": 14400' in ran.stdout
+
+
+@pytest.mark.parametrize(("max_age", "code"), [(30 * DAY, 2), (4 * HOUR, 7)], ids=["default", "four hours"])
+def test_the_action_refuses_a_status_from_before_a_revocation(
+    site: Site, machine: FakeRunner, max_age: timedelta, code: int
+) -> None:
+    office = InMemoryOrg(at=now() - 5 * DAY)
+    bundle, old_status = office.bundle(office.release()), office.status_file()
+    office.release(action="revoke")
+    site.put(Published(bundle, old_status, b""))
+    trust = replace(office.trust, status_required=True, max_witnessed_age=max_age)
+    (machine.action / "trust.json").write_bytes(write_file(trust))
+    assert machine.run_action(product="widget", published=f"{site.address}/published").returncode == code
+
+
+@pytest.mark.parametrize(("witness", "code"), [("ci", 0), ("alice", 7)], ids=["machine", "person"])
+def test_a_job_that_runs_hours_after_the_approval_needs_a_machine_witness(
+    site: Site, machine: FakeRunner, witness: str, code: int
+) -> None:
+    office = InMemoryOrg(
+        at=now() - 7 * HOUR, log=witnessed_log("alice" if witness == "alice" else "alice ci")
+    )
+    bundle = office.bundle(office.release())
+    for _ in range(6):
+        office.wait(HOUR)
+        office.look(witness)
+    site.put(Published(bundle, office.status_file(), b""))
+    (machine.action / "trust.json").write_text(json.dumps(json.loads(demanding(office.trust)), indent=2))
+    ran = machine.run_action(product="widget", published=f"{site.address}/published")
+    assert ran.returncode == code, ran.stdout
+    assert ("add a machine to members under [witnesses]" in ran.stdout) == (code != 0)
+
+
+def test_the_action_refuses_a_drill_whatever_its_bundles_notes_say(site: Site, machine: FakeRunner) -> None:
+    office = InMemoryOrg(at=now() - HOUR, notes=replace(TERMS, drill=True).to_json())
+    bundle = read_file(office.bundle(office.release()), Bundle)
+    bundle = replace(bundle, notes={"policy": {"payload": "e30="}})
+    site.put(Published(write_file(bundle), office.status_file(), b""))
+    (machine.action / "trust.json").write_bytes(demanding(office.trust))
+    ran = machine.run_action(product="widget", published=f"{site.address}/published")
+    assert (ran.returncode, "widget 1.0 is a drill" in ran.stdout) == (REFUSED, True), ran.stdout
+
+
+def test_the_action_runs_no_verifier_but_the_one_that_it_pins(site: Site, machine: FakeRunner) -> None:
+    site.put(release())
+    (program,) = machine.action.glob("quorumseal-verify-*")
+    program.write_text("#!/bin/sh\n")
+    ran = machine.run_action(product="widget", published=f"{site.address}/published")
+    assert (ran.returncode, "is not the one that SHA256SUMS names" in ran.stdout) == (2, True), ran.stdout
+
+
+def test_the_action_needs_no_python(site: Site, machine: FakeRunner) -> None:
+    site.put(release())
+    for name in ("python", "python3", "quorumseal", "jq", "go"):
+        put_program(machine.folder, name, "exit 127")
+    assert machine.run_action(product="widget", published=f"{site.address}/published").returncode == 0
+
+
+def test_the_example_for_github_attests_a_build_that_left_no_evidence(machine: FakeRunner) -> None:
+    steps = read_yaml(EXAMPLES / "github-release.yml")["jobs"]["provenance"]["steps"]
+    # Without a path of its own, a run's only artifact is unpacked into the workspace; a missing name fails.
+    assert [step.get("with") for step in steps if "download-artifact" in step.get("uses", "")] == [
+        {"name": "dist", "path": "dist"},
+        {"pattern": "evidence", "merge-multiple": True, "path": "evidence"},
+    ]
+    (keep,) = (step["run"] for step in steps if "run" in step)
+    assert run_shell(keep, machine.folder, {"PROVENANCE": "dist/widget.tar.gz"}).returncode == 0
+    assert (machine.folder / "evidence" / "provenance.json").exists()
+
+
+def test_the_example_for_github_publishes_after_the_approval_and_never_without_it(
+    site: Site, machine: FakeRunner
+) -> None:
+    site.put(release())
+    for name in ("node", "npm", "gh"):
+        put_program(machine.folder, name, f'echo "{name} $*" >>"$HOME/did"')
+    job = read_yaml(EXAMPLES / "github-release.yml")["jobs"]["publish"]
+    approval = next(step for step in job["steps"] if step.get("id") == "approval")
+    approval["with"]["published"] = f"{site.address}/published"
+    assert machine.run_job(job).returncode == 0
+    *_, npm, github, pypi = machine.read("did").splitlines()
+    assert npm == "npm publish --ignore-scripts ./dist/npm/*.tgz"
+    assert pypi == "pypa/gh-action-pypi-publish"
+    assert re.fullmatch(
+        r"gh release create v1.0 .* \S+/widget@1.0.quorumseal.json dist/widget.tar.gz", github
+    )
+    (machine.folder / "did").unlink()
+    shutil.rmtree(machine.folder / "dist" / "pypi")
+    (machine.folder / "dist" / "widget.tar.gz").write_bytes(b"replaced after the approval")
+    assert machine.run_job(job).returncode != 0
+    assert machine.read("did") == "actions/download-artifact\n"
+
+
+@pytest.mark.skipif(not shutil.which("actionlint"), reason="the example workflow, for want of actionlint")
+@pytest.mark.parametrize("example", ["github-release.yml", "github-signed-release.yml"])
+def test_actionlint_finds_no_mistake_in_the_example_nor_in_what_it_gives_the_action(
+    tmp_path: Path, example: str
+) -> None:
+    workflows = tmp_path / ".github" / "workflows"
+    workflows.mkdir(parents=True)
+    (tmp_path / ".git").mkdir()
+    shutil.copytree(ACTION, tmp_path / "action")
+    text = re.sub("acme/quorumseal-action@[0-9a-f]{40}", "./action", (EXAMPLES / example).read_text())
+    for written, code in ((text, 0), (text.replace("product: widget", "produkt: widget"), 1)):
+        (workflows / "release.yml").write_text(written)
+        words = ["actionlint", "-no-color", "-shellcheck=", "-pyflakes="]
+        ran = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)
+        assert ran.returncode == code, ran.stdout
+        assert ('missing input "product"' in ran.stdout) is (code == 1), ran.stdout
+
+
+def run_gitlab_job(site: Site, machine: FakeRunner, artifact: bytes) -> tuple[int, list[str]]:
+    """Run the script of the GitLab example in an empty workspace.  Return its exit code and its uploads."""
+    built = site.folder / "api/projects/acme/widget/jobs/artifacts/v1.0/raw/dist"
+    built.mkdir(parents=True)
+    (built / "widget.tar.gz").write_bytes(artifact)
+    shutil.rmtree(machine.folder / "dist")
+    job = read_yaml(EXAMPLES / "gitlab-verify.yml")["publish"]
+    variables = job["variables"] | {
+        "PUBLISHED": f"{site.address}/published",
+        "CI_API_V4_URL": f"{site.address}/api",
+        "CI_COMMIT_TAG": "v1.0",
+        "CI_JOB_TOKEN": TOKEN,
+        "RELEASE_TOKEN": TOKEN,
+    }
+    script = "\n".join(job["script"]).replace("/opt/quorumseal", str(machine.action))
+    ran = run_shell(script, machine.folder, variables)
+    uploads = (site.folder / "api/projects/acme%2Freleases").rglob("*")
+    return ran.returncode, sorted(file.name for file in uploads if file.is_file())
+
+
+@pytest.mark.parametrize(
+    ("artifact", "is_revoked", "expected"),
+    [
+        (ARTIFACT, False, (0, ["widget.1.0.quorumseal.json", "widget.tar.gz"])),
+        (b"replaced", False, (REFUSED, [])),
+        (ARTIFACT, True, (4, [])),
+    ],
+    ids=["approved", "replaced", "revoked"],
+)
+def test_the_example_for_gitlab_publishes_only_what_a_quorum_approved(
+    site: Site, machine: FakeRunner, artifact: bytes, is_revoked: bool, expected: tuple[int, list[str]]
+) -> None:
+    site.put(release(is_revoked=is_revoked))
+    assert run_gitlab_job(site, machine, artifact) == expected
+
+
+def test_the_example_for_gitlab_waits_for_the_approval(site: Site, machine: FakeRunner) -> None:
+    publish_while_it_sleeps(site, machine.folder)
+    assert run_gitlab_job(site, machine, ARTIFACT)[0] == 0
+    assert len(machine.read("pauses")) == 4

@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``start --as-job``, with real processes."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.ci.harness.oidc_job import found_with_job, run_job
+from tests.harness.database_org import eventually
+from tests.harness.oidc_issuer import issuing
+from tests.harness.process_org import OPERATOR, gather
+
+pytestmark = pytest.mark.slow
+
+
+def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
+    with gather(tmp_path) as team, issuing() as issuer:
+        address, runner = found_with_job(team, issuer), team.machine("runner")
+        line = f"start widget@1.0 {team.build('1.0')} --as-job {address}"
+        impostor = run_job(team, "github", f"{line[:-32]}{'0' * 32}", issuer.mint)
+        assert impostor.code == "coordinator.other_certificate"
+        stranger = run_job(team, "github", line, lambda audience: issuer.mint(audience, actor_id="7"))
+        assert "The token's actor_id is not what the policy allows" in stranger.text
+
+        # The second way to a token, for the same ask.
+        asked = [run_job(team, forge, line, issuer.mint) for forge in ("github", "gitlab")]
+        assert [each.exit for each in asked] == [0, 0], asked
+        assert [(each["requester"], each["by_machine"]) for each in team.record("1.0")["requests"]] == [
+            ("alice", "pipelines")
+        ]
+        (runner / "widget-1.0.tar.gz").write_text("built again")
+        assert "quorumseal cancel widget@1.0" in run_job(team, "github", line, issuer.mint).text
+
+        # A new policy interrupts the request, and the coordinator resumes it without the job.
+        team.run("bob", "approve widget@1.0 --yes")
+        proposal = team.run("alice", "policy edit --renew --yes --json").json["proposal"]
+        team.run("bob", f"policy sign {proposal} --yes")
+        eventually(lambda: team.record("1.0")["verdict"]["state"] == "waiting")
+        team.run("bob", "approve --again --yes")
+
+        for name in ("alice", "carol"):
+            team.run(name, "approve widget@1.0 --yes")
+        team.publish("widget@1.0")
+        assert team.verify("1.0").exit == 0
+        assert [each.name for each in runner.iterdir()] == ["widget-1.0.tar.gz"]
+        said = (team.machine(OPERATOR) / "coordinator.log").read_text()
+        assert "eyJ" not in said + "".join(each.text for each in (impostor, stranger, *asked))
+
+
+@pytest.mark.parametrize(
+    ("options", "token", "says"),
+    [
+        ("file --as-job host:1", "", "the forge offers none"),
+        ("file --as-job host:1", "a secret\n", "what it has is none"),
+        ("file --as-job host:1/abc", "a.b.c", "--as-job takes HOST:PORT"),
+        ("file --as-job host:1 --role release", "a.b.c", "and nothing else"),
+        ("file --as-job host:1 --waive tests", "a.b.c", "and nothing else"),
+        ("--print-audience", "", "A job names a release, its files"),
+    ],
+)
+def test_a_job_that_cannot_ask_is_told_why(tmp_path: Path, options: str, token: str, says: str) -> None:
+    with gather(tmp_path) as team:
+        (team.machine("runner") / "file").write_text("widget")
+        team.environment = {"QUORUMSEAL_TOKEN": token}
+        refused = team.run("runner", f"start widget@1.0 {options}", ends=2)
+    assert says in refused.text
+    assert "secret" not in refused.text

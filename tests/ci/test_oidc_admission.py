@@ -1,0 +1,224 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a job, a stranger, and the thief of a token get from the coordinator."""
+
+import threading
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from pathlib import Path
+from typing import Any
+
+import grpc
+import pytest
+
+from coordinator.publication.bundle_writer import BundleWriter
+from coordinator.server.addon_host import CoordinatorHost
+from quorumseal.errors import QuorumsealError, UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.ceremony_state import CeremonyState, cases_of
+from quorumseal.rules.notes import require_readable
+from quorumseal.rules.renewal import find_predecessors
+from quorumseal.wire.grpc_client import start_for_job
+from quorumseal.wire.invitations import certificate_fingerprint
+from quorumseal.wire.messages import SERVICE
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+from quorumseal_addons.ci import oidc_admission
+from quorumseal_addons.ci.job_resumption import JobResumer
+from quorumseal_addons.ci.oidc_token import JobRequestParams
+from tests.harness.documents import HOUR, rejection, subject
+from tests.harness.grpc_org import TLS, GrpcOrg, ask_raw, now, refusal_of
+from tests.harness.in_memory_org import ROLES, TERMS, founding
+from tests.harness.keys import secret
+from tests.harness.oidc_issuer import FakeOidcIssuer, issuing, rsa_key, write_token
+from tests.harness.table_tests import for_each_row
+
+REPORT = b"<testsuite/>"
+ASK = JobRequestParams(
+    product="widget", version="1.0", artifacts=(subject(),), evidence={"junit.xml": digest_of(REPORT)}
+)
+
+
+class Entrance:
+    """A coordinator that has the key of ci."""
+
+    def __init__(self, served: GrpcOrg, issuer: FakeOidcIssuer) -> None:
+        self.served, self.issuer = served, issuer
+        allowed = issuer.terms(machine="ci")
+        terms = replace(TERMS, jobs=allowed.jobs, accounts=allowed.accounts)
+        served.writer.clock.record_agreement()
+        served.writer.run(lambda batch: batch.step.adopt(founding(at=now(), notes=terms.to_json()))).result()
+        self.host = CoordinatorHost(served.writer, BundleWriter(served.writer, ()), Path())
+        served.job_admission = oidc_admission.OidcAdmission(self.host, secret("ci")).admit
+
+    def mint(self, **changed: Any) -> bytes:
+        return self.issuer.mint(ASK.audience, **changed)
+
+    def send(self, token: bytes, release: str = "widget@1.0", **changed: Any) -> None:
+        usual = {"artifacts": [canonical_json(subject().to_json())], "evidence": {"junit.xml": REPORT}}
+        header, message = f"Job {release} {token.decode()}", wire.StartForJobRequest(**usual | changed)
+        start_for_job(self.served.address, certificate_fingerprint(TLS.certificate), header, message)
+
+    def cases(self) -> list[CeremonyState]:
+        with self.host.log() as (_, history):
+            return cases_of(history, "widget", "1.0")
+
+
+@pytest.fixture
+def entrance(tmp_path: Path) -> Iterator[Entrance]:
+    with GrpcOrg(str(tmp_path / "database"), founded=False) as served, issuing() as issuer:
+        yield Entrance(served, issuer)
+
+
+def test_the_request_names_the_tokens_person_and_has_the_token_as_evidence(entrance: Entrance) -> None:
+    entrance.send(token := entrance.mint())
+    (case,) = entrance.cases()
+    assert (case.request.signer, case.request.on_behalf_of) == ("ci", "rita")
+    assert case.request.artifacts == (subject(),)
+    listed = require_readable(case.notes).evidence
+    found = entrance.host.attachments([each.attachment for each in listed])
+    evidence = {each.name: found[each.attachment].content for each in listed}
+    assert evidence == {"junit.xml": REPORT, "job.jwt": token}
+
+
+def test_evidence_may_be_as_large_as_a_persons(entrance: Entrance) -> None:
+    large = bytes(2 << 20)
+    audience = replace(ASK, evidence={"scan": digest_of(large)}).audience
+    entrance.send(entrance.issuer.mint(audience), evidence={"scan": large})
+    assert len(entrance.cases()) == 1
+
+
+def test_the_same_ask_is_one_request_while_it_is_open_and_once_it_is_approved(entrance: Entrance) -> None:
+    with ThreadPoolExecutor(4) as threads:
+        list(threads.map(entrance.send, [entrance.mint(jti=each) for each in "aabc"]))
+    (case,) = entrance.cases()
+    entrance.served.approve(case.request)
+    entrance.send(entrance.mint(jti="d"))
+    assert [each.is_committed for each in entrance.cases()] == [True]
+
+
+def test_a_token_that_a_member_has_read_does_not_bring_back_a_rejected_request(entrance: Entrance) -> None:
+    entrance.send(token := entrance.mint())
+    entrance.served.link("carol").submit(rejection("carol", entrance.cases()[0].request, now(), ROLES), ())
+    respelt = token[:-1] + bytes([token[-1] + 1])  # the last four bits of base64 say nothing
+    assert [refusal_of(entrance.send, each).code for each in (token, respelt)] == ["job.used"] * 2
+    entrance.send(entrance.mint(jti="run again"))
+    assert [each.ending for each in entrance.cases()] == ["rejected", None]
+
+
+@for_each_row(
+    "claims, sent, cause",
+    [
+        ({}, {"artifacts": [canonical_json(subject(content=b"other").to_json())]}, "aud"),
+        ({}, {"evidence": {"junit.xml": b"forged"}}, "aud"),
+        ({}, {"download": "https://elsewhere.example"}, "aud"),
+        ({}, {"release": "widget@1.1"}, "ref"),
+        ({}, {"release": "gadget@1.0"}, "product"),
+        ({"repository_id": "1"}, {}, "repository_id"),
+        ({"at": now() - HOUR}, {}, "exp"),
+    ],
+)
+def test_a_token_that_is_old_foreign_or_for_something_else_asks_for_nothing(
+    entrance: Entrance, claims: dict[str, Any], sent: dict[str, Any], cause: str
+) -> None:
+    refusal = refusal_of(entrance.send, entrance.mint(**claims), **sent)
+    assert (refusal.code, refusal.facts, entrance.served.state.open) == ("job.token", {"cause": cause}, {})
+
+
+def test_a_job_brings_no_second_token_as_evidence(entrance: Entrance) -> None:
+    token = entrance.issuer.mint(replace(ASK, evidence={"job.jwt": digest_of(b"x")}).audience)
+    assert refusal_of(entrance.send, token, evidence={"job.jwt": b"x"}).code == "request.name_twice"
+
+
+def test_a_token_opens_no_other_call_and_a_members_key_does_not_open_this_one(entrance: Entrance) -> None:
+    header = (("authorization", f"Job widget@1.0 {entrance.mint().decode()}"),)
+    others = {each.name for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods}
+    for method in others - {"StartForJob"}:
+        assert refusal_of(ask_raw, entrance.served, method, b"", header).code == "caller.token", method
+    assert refusal_of(ask_raw, entrance.served, "StartForJob", b"").code == "caller.token"
+
+
+def test_a_stranger_is_refused_before_anything_is_read(entrance: Entrance) -> None:
+    forged, over = write_token(entrance.issuer.claims(ASK.audience), rsa_key("other")), threading.Event()
+
+    def never() -> Iterator[bytes]:
+        over.wait()
+        yield from ()
+
+    call: Any = entrance.served.channel().stream_unary(f"/{SERVICE}/StartForJob")
+    with pytest.raises(grpc.RpcError) as raised:
+        call(never(), 30, (("authorization", f"Job widget@1.0 {forged.decode()}"),))
+    over.set()
+    assert raised.value.details() == "job.token"
+
+
+def test_no_caller_makes_it_ask_the_issuer_twice_in_a_minute(
+    entrance: Entrance, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    entrance.send(entrance.mint())
+    entrance.issuer.keys = {"next": rsa_key("other")}
+    for _ in range(3):
+        assert refusal_of(entrance.send, entrance.mint()).facts == {"cause": "kid"}
+    assert entrance.issuer.calls == len(("its configuration", "its keys"))
+    monkeypatch.setattr(entrance.host, "now", lambda: now() + timedelta(minutes=1))
+    entrance.send(entrance.mint())
+
+
+def test_an_issuer_that_fails_is_left_alone_for_a_minute_too(
+    entrance: Entrance, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    token = entrance.mint()
+    monkeypatch.setattr("tests.harness.oidc_issuer.write_jwk", lambda *_: "no key")
+    assert [refusal_of(entrance.send, token).code for _ in range(3)] == ["job.issuer"] * 3
+    assert entrance.issuer.calls == len(("its configuration", "its keys"))
+
+
+def test_without_the_key_that_the_policy_lists_nothing_is_asked(entrance: Entrance) -> None:
+    for admit, code in (
+        (None, "job.closed"),
+        (oidc_admission.OidcAdmission(entrance.host, secret("x")).admit, "statement.signature"),
+    ):
+        entrance.served.job_admission = admit
+        with pytest.raises(QuorumsealError) as raised:
+            entrance.send(entrance.mint())
+        assert raised.value.code == code
+
+
+def change_policy(entrance: Entrance, **changes: Any) -> None:
+    proposal = entrance.served.propose("alice bob", **changes)
+    entrance.served.writer.run(lambda batch: batch.step.adopt(proposal)).result()
+
+
+def test_the_coordinator_resumes_a_jobs_request_once_after_each_policy_change(entrance: Entrance) -> None:
+    entrance.send(entrance.mint())
+    resumer = JobResumer(entrance.host, secret("ci"))
+    for _ in range(2):
+        change_policy(entrance)
+        resumer.work()
+        JobResumer(entrance.host, secret("ci")).work()  # The coordinator has restarted.
+    cases = entrance.cases()
+    assert (cases[-1].ending, find_predecessors(cases[-1], cases), len(cases)) == (None, cases[:2], 3)
+
+
+def test_it_does_not_resume_a_request_whose_token_the_new_policy_refuses(entrance: Entrance) -> None:
+    entrance.send(entrance.mint())
+    change_policy(
+        entrance, notes=replace(require_readable(entrance.served.state.terms), accounts=None).to_json()
+    )
+    JobResumer(entrance.host, secret("ci")).work()
+    assert not entrance.served.state.open
+
+
+def test_it_tries_again_if_the_issuer_was_down(entrance: Entrance, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(_: str) -> None:
+        raise UserFacingError("job.issuer", "The issuer is down", "")
+
+    entrance.send(entrance.mint())
+    change_policy(entrance)
+    resumer = JobResumer(entrance.host, secret("ci"))
+    with monkeypatch.context() as patch:
+        patch.setattr("quorumseal_addons.ci.job_review.fetch_keys", fail)
+        assert refusal_of(resumer.work).code == "job.issuer"
+    resumer.work()
+    assert len(entrance.served.state.open) == 1

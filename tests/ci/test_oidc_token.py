@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a forge's token proves, and the tokens that prove nothing."""
+
+import hmac
+import json
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import Sha256, Subject
+from quorumseal.rules.policy_settings import CiAccount
+from quorumseal_addons.ci.oidc_token import JobRequestParams, VerifiedTagPush, check_token, fetch_keys
+from tests.harness.oidc_issuer import (
+    ACCOUNT,
+    COMMIT,
+    FakeOidcIssuer,
+    encode,
+    issuing,
+    rsa_key,
+    write_jwk,
+    write_token,
+)
+from tests.harness.web import page, serving
+
+AT = datetime(2027, 3, 1, tzinfo=UTC)
+NOW = int(AT.timestamp())
+FILES = tuple(Subject(name=name, digest=Sha256(sha256=name.encode() * 32)) for name in "ab")
+ASK = JobRequestParams(
+    product="widget", version="1.0", artifacts=FILES, evidence={"junit.xml": "a" * 64, "z": "b" * 64}
+)
+
+
+def check(
+    issuer: FakeOidcIssuer, token: bytes, ask: JobRequestParams = ASK, at: datetime = AT
+) -> VerifiedTagPush:
+    keys = {name: key.public_key() for name, key in issuer.keys.items()}
+    return check_token(token, keys, issuer.terms(), ask, at=at)
+
+
+def why_refused(issuer: FakeOidcIssuer, token: bytes, ask: JobRequestParams = ASK, at: datetime = AT) -> str:
+    with pytest.raises(UserFacingError) as refused:
+        check(issuer, token, ask, at)
+    assert refused.value.code == "job.token"
+    return refused.value.reason
+
+
+@pytest.mark.parametrize("forge", ["github", "gitlab"])
+def test_a_token_names_the_person_and_the_commit(forge: str) -> None:
+    with issuing(forge) as issuer:
+        keys = fetch_keys(issuer.address)
+    push = check_token(issuer.mint(ASK.audience, at=AT), keys, issuer.terms(), ASK, at=AT)
+    assert push == VerifiedTagPush(person="rita", commit=COMMIT, audience=ASK.audience)
+
+
+@pytest.mark.parametrize(
+    ("forge", "claim", "value", "why"),
+    [
+        ("github", "repository_id", "999", "another repository"),
+        ("github", "repository_id", 456789, "another repository"),
+        ("github", "event_name", "pull_request_target", "no push"),
+        ("github", "ref", "refs/heads/v1.0", "not of the tag v1.0"),
+        ("github", "workflow_ref", "acme/widget/.github/workflows/ci.yml@refs/tags/v1.0", "another workflow"),
+        ("github", "actor_id", "666", "account 666 at github.com, which is nobody's"),
+        ("github", "actor_id", "\x1b[2J", "names no account"),
+        ("github", "sha", "approve at once", "no commit"),
+        ("github", "aud", "sts.amazonaws.com", "made for other files"),
+        ("github", "aud", [ASK.audience, "sts.amazonaws.com"], "no token of a job"),
+        ("github", "iss", "https://evil.example", "another issuer"),
+        ("github", "exp", NOW - 120, "not valid at the time"),
+        ("github", "iat", NOW + 121, "not valid at the time"),
+        ("github", "nbf", NOW + 121, "not valid at the time"),
+        ("github", "exp", "never", "no token of a job"),
+        ("gitlab", "project_id", "999", "another repository"),
+        ("gitlab", "pipeline_source", "merge_request_event", "no push"),
+        ("gitlab", "ref_path", "refs/heads/v1.0", "not of the tag v1.0"),
+        (
+            "gitlab",
+            "ci_config_ref_uri",
+            "gitlab.com/evil/x//.gitlab-ci.yml@refs/tags/v1.0",
+            "another workflow",
+        ),
+        ("gitlab", "ci_config_ref_uri", None, "another workflow"),
+        ("gitlab", "user_id", "666", "nobody's"),
+    ],
+)
+def test_a_true_token_of_another_job_is_refused(forge: str, claim: str, value: object, why: str) -> None:
+    issuer = FakeOidcIssuer(forge=forge)
+    token = write_token(issuer.claims(ASK.audience, at=AT) | {claim: value}, rsa_key("first"))
+    assert why in why_refused(issuer, token)
+
+
+@pytest.mark.parametrize(
+    "other",
+    [
+        replace(ASK, product="gadget"),
+        replace(ASK, version="1.1"),
+        replace(ASK, artifacts=FILES[:1]),
+        replace(ASK, artifacts=(FILES[0], replace(FILES[1], name="c"))),
+        replace(ASK, artifacts=(FILES[0], replace(FILES[1], digest=FILES[0].digest))),
+        replace(ASK, artifacts=(FILES[0], replace(FILES[1], uri="oci://evil.example/b"))),
+        replace(ASK, evidence={**ASK.evidence, "junit.xml": "c" * 64}),
+        replace(ASK, evidence={}),
+        replace(ASK, download="https://evil.example/"),
+    ],
+)
+def test_a_stolen_token_asks_for_nothing_else(other: JobRequestParams) -> None:
+    assert other.audience != ASK.audience
+    assert why_refused(FakeOidcIssuer(), FakeOidcIssuer().mint(ASK.audience, at=AT), other)
+
+
+def test_the_order_of_files_does_not_change_the_audience() -> None:
+    turned = replace(ASK, artifacts=FILES[::-1], evidence=dict(reversed([*ASK.evidence.items()])))
+    assert turned.audience == ASK.audience
+
+
+def test_a_token_that_the_issuer_did_not_sign_is_refused() -> None:
+    issuer, own = FakeOidcIssuer(), rsa_key("thief")
+    claims = issuer.claims(ASK.audience, at=AT)
+    head, body, signature = issuer.mint(ASK.audience, at=AT).split(b".")
+    keyed = write_token(claims, own, alg="HS256").rpartition(b".")[0]
+    secret = write_jwk("first", rsa_key("first"))["n"].encode()
+    forged = {
+        b".".join([head, encode(json.dumps(claims | {"actor_id": "7"}).encode()), signature]): "did not sign",
+        write_token(claims, own): "did not sign",
+        write_token(claims, own, jwk=write_jwk("first", own)): "did not sign",
+        write_token(claims, own, kid="own", jku="https://evil.example/keys"): "does not list",
+        write_token(claims, rsa_key("first"), alg="none"): "no token",
+        write_token(claims, rsa_key("first"), crit=["b64"]): "no token",
+        keyed + b"." + encode(hmac.digest(secret, keyed, "sha256")): "no token",
+        b".".join([head, body, b""]): "no token",
+        b".".join([b"A", body, signature]): "no token",
+        b".".join([encode(b"[]"), body, signature]): "no token",
+        b".".join([encode(b"\xff"), body, signature]): "no token",
+        b".".join([encode(b"[" * 1400), body, signature]): "no token",
+        b".".join([head, body, signature]) + b"\n": "no token",
+        b"": "no token",
+    }
+    for token, why in forged.items():
+        assert why in why_refused(issuer, token)
+
+
+def test_a_weak_key_signs_no_token() -> None:
+    issuer = FakeOidcIssuer()
+    issuer.keys = {"weak": rsa_key("weak", 1024)}
+    assert "no token" in why_refused(issuer, issuer.mint(ASK.audience, at=AT))
+
+
+def test_a_token_ends_with_its_time_and_with_its_key() -> None:
+    issuer = FakeOidcIssuer()
+    token = issuer.mint(ASK.audience, at=AT)
+    assert check(issuer, token, at=AT + timedelta(minutes=6)).person == "rita"
+    assert "not valid" in why_refused(issuer, token, at=AT + timedelta(hours=1))
+    issuer.keys = {"second": rsa_key("thief")}
+    assert "no longer" in why_refused(issuer, token)
+
+
+def test_the_same_number_at_another_forge_is_somebody_else() -> None:
+    issuer = FakeOidcIssuer()
+    terms = replace(issuer.terms(), accounts=(CiAccount(host="gitlab.com", name="rita", number=ACCOUNT),))
+    with pytest.raises(UserFacingError, match="nobody's"):
+        check_token(
+            issuer.mint(ASK.audience, at=AT), {"first": rsa_key("first").public_key()}, terms, ASK, at=AT
+        )
+
+
+@pytest.mark.parametrize(
+    ("answer", "why"),
+    [
+        (page(b'{"jwks_uri": "https://evil.example/keys"}'), "points to another server"),
+        (page(b"", 302, "Location: https://evil.example/"), "points to another server"),
+        (page(b"", 503), "status 503"),
+        (page(b"<html>"), "no list of keys"),
+        (page(b'{"jwks_uri": 1}'), "no list of keys"),
+        (page(b" " * 300_000), "more than"),
+    ],
+)
+def test_keys_come_from_the_issuer_or_from_nowhere(answer: list[bytes], why: str) -> None:
+    with serving(lambda _: answer) as place, pytest.raises(UserFacingError) as refused:
+        fetch_keys(f"http://{place}")
+    assert (refused.value.code, why in refused.value.reason) == ("job.issuer", True)

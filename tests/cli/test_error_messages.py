@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Each refusal that a member can meet has its words, whatever a coordinator makes of its facts."""
+
+import ast
+from pathlib import Path
+
+import quorumseal
+from quorumseal.cli.command_table import COMMANDS
+from quorumseal.cli.error_messages import EXPLANATIONS, explain_to_member, home_option
+from quorumseal.errors import QuorumsealError
+from quorumseal.rules.ceremony_state import EndReason
+from tests.harness.table_tests import for_each_row
+
+PACKAGE = Path(quorumseal.__file__).parent
+UNKNOWN = explain_to_member(QuorumsealError("new.rule")).reason
+
+
+def test_each_code_of_the_rules_and_of_a_witness_has_words_without_any_fact() -> None:
+    kernel = (
+        PACKAGE / "kernel" / f"{name}.py" for name in ("ledger", "commit", "ceremony", "tally", "roots")
+    )
+    nodes = (
+        node
+        for file in (*kernel, *(PACKAGE / "rules").glob("*.py"))
+        for node in ast.walk(ast.parse(file.read_bytes()))
+    )
+    calls = (
+        each
+        for each in nodes
+        if isinstance(each, ast.Call) and ast.unparse(each.func) in ("require", "QuorumsealError")
+    )
+    codes = {str(code.value) for each in calls if isinstance(code := each.args[-1], ast.Constant)}
+    codes |= {f"ceremony.{each}" for each in EndReason if each is not EndReason.REJECTED}
+    assert len(codes) > 80
+    assert [code for code in codes if explain_to_member(QuorumsealError(code)).reason == UNKNOWN] == []
+
+
+def test_each_next_command_exists() -> None:
+    commands = [f"{row[3]} " for row in EXPLANATIONS if len(row) > 3]
+    assert [each for each in commands if not each.startswith(tuple(f"{name} " for name in COMMANDS))] == []
+
+
+@for_each_row(
+    "release, shown",
+    [
+        ("widget@1.0", "widget@1.0"),
+        *((each, "PRODUCT@VERSION") for each in ("--yes", "a;b", "a\n", 7, ("a",))),
+    ],
+)
+def test_a_command_holds_only_a_plain_word_of_a_coordinator(release: str, shown: str) -> None:
+    option = home_option(["approve", "--home=my home"])
+    explained = explain_to_member(QuorumsealError("decision.repeated", release=release), option)
+    assert explained.command == f"quorumseal show {shown} --home 'my home'"
+    assert explained.reason.isprintable()

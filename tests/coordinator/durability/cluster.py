@@ -1,0 +1,91 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Real ``coordinator run`` processes on one database, and the people of ``office`` who call them."""
+
+import shutil
+import socket
+import subprocess
+from contextlib import ExitStack, chdir, closing
+from datetime import timedelta
+from typing import Final
+
+from coordinator.server.settings import DataDirectory, change_setting
+from quorumseal.errors import QuorumsealError
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.notes import RequestNotes
+from quorumseal.wire.grpc_client import connect
+from quorumseal.wire.transport import Transport
+from signer_agent.agent import Agent
+from tests.harness.agents import AgentFactory, code_of
+from tests.harness.database_org import eventually
+from tests.harness.documents import DAY, request, subject
+from tests.harness.grpc_org import now
+from tests.harness.keys import secret
+from tests.harness.operator_cli import FOLDER, set_up_founded, settings
+from tests.harness.process_org import ProcessOrg
+
+UNREACHABLE: Final = "coordinator.unreachable"
+
+
+class CoordinatorCluster:
+    """One machine on SQLite, and two on PostgreSQL.  No coordinator runs until ``start``."""
+
+    def __init__(self, team: ProcessOrg, database: str, stack: ExitStack) -> None:
+        self.team, self.database, self._stack = team, database, stack
+        machines = ["one"] if database.startswith("sqlite") else ["one", "two"]
+        self.addresses = {each: self._reserve_address() for each in machines}
+        self.processes: dict[str, subprocess.Popen[str]] = {}
+        with chdir(team.machine("operator")):
+            self.office = set_up_founded(f"--database {database}")
+            self._certificate = settings().tls_certificate.read_bytes()
+            for machine, address in self.addresses.items():
+                copy = shutil.copytree(FOLDER, team.machine(machine) / FOLDER)
+                change_setting(DataDirectory(path=copy), "listen", address)
+        self._laptops = AgentFactory(team.machine("laptops"), stack)
+        self._laptops.link.office = self.office
+
+    def _reserve_address(self) -> str:
+        """A socket that is bound and does not listen keeps others off the port between two coordinators."""
+        holder = self._stack.enter_context(socket.socket())
+        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        holder.bind(("127.0.0.1", 0))
+        return f"127.0.0.1:{holder.getsockname()[1]}"
+
+    def start(self, *machines: str) -> None:
+        for machine in machines or self.addresses:
+            self.processes[machine] = self.team.serve(machine)
+
+    def running_log(self, machine: str) -> str:
+        return (self.team.machine(machine) / "coordinator.log").read_text()
+
+    def link(self, who: str, machine: str = "", *, patience: float = 10) -> Transport:
+        """Return a link to one machine, or to whichever serves."""
+        address = self.addresses[machine] if machine else ",".join(self.addresses.values())
+        link = connect(address, self._certificate, "acme", secret(f"{who}/witness"), patience=patience)
+        return self._stack.enter_context(closing(link))
+
+    def agent(self, who: str) -> Agent:
+        return Agent(self._laptops.home(who), self.link(who))
+
+    def find_writer(self) -> str:
+        def serves(machine: str) -> bool:
+            with closing(self.link("dan", machine, patience=0)) as link:
+                return code_of(link.get_pending) is None
+
+        return eventually(lambda: next(filter(serves, self.addresses), None))
+
+    def draft(self, version: str, lasts: timedelta = DAY) -> Request:
+        notes, artifacts = RequestNotes(deadline=now() + lasts), (subject(content=version.encode()),)
+        policy = self.office.state.policy
+        return request("rita", policy, now(), version=version, notes=notes.to_json(), artifacts=artifacts)
+
+
+def is_acknowledged(link: Transport, envelope: Envelope) -> bool:
+    """No answer is no failure, but a refusal is: also of a statement that was sent before."""
+    try:
+        link.submit(envelope, ())
+    except QuorumsealError as refusal:
+        if refusal.code != UNREACHABLE:
+            raise
+        return False
+    return True

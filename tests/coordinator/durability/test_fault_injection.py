@@ -1,0 +1,136 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whatever happens to coordinators under load, what they have acknowledged stands in the log exactly once."""
+
+import itertools
+import os
+import random
+import signal
+import sys
+import threading
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager
+from typing import Final
+
+import psycopg
+import pytest
+
+from quorumseal.kernel.entries import EntryType, read_entry
+from quorumseal.proofs.strict_json.document import canonical_json
+from signer_agent.agent import Agent
+from tests.coordinator.durability.cluster import UNREACHABLE, CoordinatorCluster, is_acknowledged
+from tests.harness.agents import code_of
+from tests.harness.documents import approval, sign
+from tests.harness.grpc_org import now
+from tests.harness.in_memory_org import ROLES
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(3000 if os.environ.get("QUORUMSEAL_DEEP") else 600)]
+
+CALLERS: Final = 4
+
+
+class Load:
+    """Callers who release one version after another, and a witness whose replica follows all along."""
+
+    def __init__(self, site: CoordinatorCluster) -> None:
+        self.acknowledged: list[bytes] = []
+        self._site, self._versions, self._over = site, itertools.count(2), threading.Event()
+        self._threads: list[Future[None]] = []
+
+    @contextmanager
+    def running(self) -> Iterator[None]:
+        with ThreadPoolExecutor(CALLERS + 1) as pool:
+            self._threads = [pool.submit(each) for each in (self._follow, *[self._release] * CALLERS)]
+            try:
+                yield
+            finally:
+                self._over.set()
+        for each in self._threads:
+            each.result()
+
+    def wait_for_progress(self) -> None:
+        """Each caller may have had one answer on its way, which shows nothing."""
+        enough = len(self.acknowledged) + 2 * CALLERS
+        while len(self.acknowledged) < enough:
+            for each in filter(Future.done, self._threads):
+                each.result()
+            time.sleep(0.01)
+
+    def _release(self) -> None:
+        links = {who: self._site.link(who) for who in ("rita", "bob", "carol")}
+        while not self._over.is_set():
+            asked = self._site.draft(f"{next(self._versions)}.0")
+            for who, link in links.items():
+                envelope = sign(asked, who) if who == "rita" else approval(who, asked, now(), ROLES, "")
+                while not is_acknowledged(link, envelope):
+                    if self._over.is_set():
+                        return
+                self.acknowledged.append(canonical_json(envelope.to_json()))
+
+    def _follow(self) -> None:
+        with self._site.agent("alice") as agent:
+            while not self._over.wait(0.1):
+                assert code_of(lambda: agent.sync(wait_seconds=1)) in (None, UNREACHABLE)
+
+
+def kill(site: CoordinatorCluster, _: Load) -> None:
+    site.processes[writer := site.find_writer()].kill()
+    site.team.finish(site.processes[writer], ends=-signal.SIGKILL)
+    site.start(writer)
+
+
+def stop(site: CoordinatorCluster, _: Load) -> None:
+    site.team.stop(writer := site.find_writer())
+    site.start(writer)
+
+
+def freeze(site: CoordinatorCluster, load: Load) -> None:
+    """It thaws in the belief that it writes; where there is a standby, that has written meanwhile."""
+    frozen = site.processes[site.find_writer()]
+    frozen.send_signal(signal.SIGSTOP)
+    time.sleep(random.uniform(0, 2))
+    if len(site.processes) > 1:
+        load.wait_for_progress()
+    frozen.send_signal(signal.SIGCONT)
+
+
+def end_sessions(site: CoordinatorCluster, _: Load) -> None:
+    with psycopg.connect(site.database, autocommit=True) as admin:
+        admin.execute(
+            "SELECT pg_terminate_backend(pid) FROM pg_stat_activity"
+            " WHERE datname = current_database() AND pid <> pg_backend_pid()"
+        )
+
+
+def count_statements(agent: Agent) -> Counter[bytes]:
+    entries = (read_entry(data) for page in agent.replica.pages() for data in page.entries)
+    return Counter(canonical_json(each.body) for each in entries if each.type is EntryType.STATEMENT)
+
+
+def test_no_mishap_loses_or_doubles_what_was_acknowledged(
+    site: CoordinatorCluster, count: Callable[..., int]
+) -> None:
+    site.start()
+    load, kinds = Load(site), [kill, freeze, *[end_sessions] * (len(site.processes) > 1), stop]
+    mishaps = random.sample([*itertools.islice(itertools.cycle(kinds), many := count(3, deep=50))], many)
+    with load.running():
+        for mishap in mishaps:
+            load.wait_for_progress()
+            time.sleep(random.uniform(0, 0.3))
+            sys.stdout.write(f"{mishap.__name__} after {len(load.acknowledged)} statements\n")
+            mishap(site, load)
+        load.wait_for_progress()
+
+    with site.agent("alice") as follower, site.agent("dan") as newcomer:
+        for agent in (follower, newcomer):
+            agent.sync()
+            logged = count_statements(agent)
+            assert not agent.replica.forks()
+            assert {*logged.values()} == {1}
+            assert {*load.acknowledged} <= {*logged}
+    for machine, process in site.processes.items():
+        assert process.poll() is None
+        assert "Traceback" not in site.running_log(machine)
+    sys.stdout.write(f"{len(load.acknowledged)} statements were acknowledged, and each stands once\n")

@@ -1,0 +1,89 @@
+# SPDX-License-Identifier: Apache-2.0
+import socket
+import ssl
+from contextlib import closing
+from datetime import timedelta
+
+import pytest
+
+from coordinator.grpc_api.authentication import Authenticator, network_of
+from quorumseal.wire.auth_tokens import CALL_HEADER, AuthToken
+from tests.harness.grpc_org import METHODS, GrpcOrg, ask_raw, now, refusal_of, token_of
+from tests.harness.keys import key, secret
+from tests.kernel.results import OK, answer
+
+
+@pytest.mark.slow
+def test_no_call_is_anonymous_and_an_invitation_only_enrols(served: GrpcOrg) -> None:
+    codes = {each: refusal_of(ask_raw, served, each, b"", ()).code for each in METHODS}
+    assert codes == dict.fromkeys(METHODS, "caller.token") | {"StartForJob": "job.closed"}
+    token = ((CALL_HEADER, str(AuthToken.make("acme", served.invite("erin").key, at=now()))),)
+    others = [each for each in METHODS if each not in ("GetInvitation", "Enroll", "StartForJob")]
+    assert {refusal_of(ask_raw, served, each, b"", token).code for each in others} == {"caller.not_allowed"}
+    assert refusal_of(ask_raw, served, "StartForJob", b"", token).code == "job.closed"
+
+
+def test_a_token_opens_the_door_only_for_its_key_organisation_and_hour(served: GrpcOrg) -> None:
+    true, other = (AuthToken.make("acme", secret(f"{each}/witness"), at=now()) for each in ("dan", "mallory"))
+    forged = AuthToken(key=true.key, expires=true.expires, signature=other.signature)
+    cases = [
+        (token_of("mallory"), "caller.unknown"),
+        (((CALL_HEADER, str(AuthToken.make("acme", secret("dan"), at=now()))),), "caller.unknown"),
+        (((CALL_HEADER, str(forged)),), "caller.unknown"),
+        (token_of("dan", organisation="other"), "caller.unknown"),
+        (token_of("dan", at=now() - timedelta(minutes=61)), "caller.clock"),
+        (token_of("dan", at=now() + timedelta(minutes=11)), "caller.clock"),
+        (token_of("dan") * 2, "caller.token"),
+    ]
+    refusals = [refusal_of(ask_raw, served, "GetPolicy", b"", token) for token, _ in cases]
+    assert [each.code for each in refusals] == [code for _, code in cases]
+    assert {each.facts["status"] for each in refusals} == {"UNAUTHENTICATED"}
+
+
+def test_nothing_older_than_tls_1_3_is_spoken(served: GrpcOrg) -> None:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.maximum_version = ssl.TLSVersion.TLSv1_2
+    context.set_alpn_protocols(["h2"])
+    host, _, port = served.address.partition(":")
+    with (
+        closing(socket.create_connection((host, int(port)))) as plain,
+        pytest.raises((ssl.SSLError, OSError)),
+    ):
+        context.wrap_socket(plain).close()
+
+
+@pytest.mark.parametrize(
+    ("peer", "network"),
+    [
+        ("ipv4:192.0.2.7:4711", "192.0.2.7"),
+        ("ipv6:%5B::ffff:192.0.2.7%5D:4711", "192.0.2.7"),
+        ("ipv6:%5B2001:db8:1:2:3:4:5:6%5D:4711", "2001:db8:1:2::/64"),
+        ("unix:", "unix:"),
+    ],
+)
+def test_strangers_are_counted_by_their_address_or_their_households_network(peer: str, network: str) -> None:
+    assert network_of(peer) == network
+
+
+@pytest.mark.parametrize(
+    ("name", "allowed"), [("carol", {"ReadLog", "GetProposals", "PutProposal"}), ("dan", set())]
+)
+def test_a_blocked_agent_can_only_sign_policies_and_only_if_it_is_in_the_root(
+    served: GrpcOrg, name: str, allowed: set[str]
+) -> None:
+    served.block(name, "alice bob")
+    callers = Authenticator(served.writer, served.api._membership, lambda: None)
+    answers = {method: answer(callers.identify, method, token_of(name)) for method in METHODS}
+    assert answers == {method: OK if method in allowed else "key.blocked" for method in METHODS}
+
+
+def test_a_blocked_root_member_who_reads_the_log_is_not_heard_as_a_witness(
+    served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    served.block("carol", "alice bob")
+    heard = list[str]()
+    monkeypatch.setattr(served.writer, "hear", lambda witness, *_: heard.append(witness))
+    for name in "alice", "carol":
+        ask_raw(served, "ReadLog", b"", token_of(name))
+    assert heard == [key("alice/witness").id]

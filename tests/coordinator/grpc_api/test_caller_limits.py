@@ -1,0 +1,25 @@
+# SPDX-License-Identifier: Apache-2.0
+import asyncio
+from concurrent.futures import Future
+from unittest.mock import Mock
+
+import pytest
+
+from coordinator.grpc_api.caller_limits import CallerUsage, ConcurrencySlot
+from coordinator.process.limits import Limits
+from quorumseal.errors import QuorumsealError
+
+
+def test_work_outlives_a_caller_who_hangs_up_and_its_refusal_is_not_logged(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    work = Future[None]()
+
+    async def hang_up() -> None:
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(ConcurrencySlot(Mock(), CallerUsage(Limits())).wait_for(work), 0.01)
+        work.set_exception(QuorumsealError("decision.final"))  # raises if the work was cancelled
+        await asyncio.sleep(0.01)
+
+    asyncio.run(hang_up())
+    assert not caplog.records

@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a hostile caller can take, and what it cannot."""
+
+import logging
+import random
+import socket
+import ssl
+import threading
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+from unittest.mock import Mock
+
+import grpc
+import pytest
+
+from coordinator.grpc_api.servicer import MAX_MESSAGE_BYTES
+from quorumseal.errors import QuorumsealError
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.notes import Evidence
+from quorumseal.wire.messages import SERVICE, write_envelope
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+from tests.harness.database_org import eventually
+from tests.harness.documents import sign
+from tests.harness.grpc_org import METHODS, GrpcOrg, ask_raw, refusal_of, token_of
+
+
+def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str], ...]) -> list[Any]:
+    """Send the headers of calls, and never their messages."""
+    over = threading.Event()
+    served.callback(over.set)
+
+    def nothing() -> Iterator[bytes]:
+        over.wait()
+        yield from ()
+
+    calls: list[Any] = [served.channel().stream_unary(f"/{SERVICE}/Decide") for _ in range(number)]
+    return [each.future(nothing(), metadata=token) for each in calls]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("method", "message", "code"),
+    [
+        ("Start", b"\xff", "message.malformed"),
+        ("GetPolicy", b"\x78\x01", "message.unknown_field"),
+        ("Start", b"", "format.malformed"),
+        ("Cosign", wire.CosignRequest(note=bytes(5000)), "limit.size"),
+        ("GetRecord", wire.GetRecordRequest(product="x" * (1 << 20)), "limit.size"),
+        ("GetRecord", wire.GetRecordRequest(product="\0"), "release.unknown"),
+        ("ListRecords", wire.ListRecordsRequest(page_token="9" * 30), "message.malformed"),
+        ("ListRecords", wire.ListRecordsRequest(page_token="²"), "message.malformed"),
+        ("ReadLog", wire.ReadLogRequest(wait_seconds=61), "message.malformed"),
+        ("ReadLog", wire.ReadLogRequest(wait_seconds=float("nan")), "message.malformed"),
+        ("GetAttachment", wire.GetAttachmentRequest(digests=["\0"]), "format.malformed"),
+        ("GetAttachment", wire.GetAttachmentRequest(digests=["sha256:" + 64 * "0"] * 65), "format.malformed"),
+        ("GetInvitation", b"", "invitation.unknown"),
+        ("PutProposal", wire.PutProposalRequest(proposal=b"[" * 100_000), "format.malformed"),
+    ],
+    ids=lambda each: each if isinstance(each, str) else "",
+)
+def test_a_malformed_message_is_refused(served: GrpcOrg, method: str, message: Any, code: str) -> None:
+    data = message if isinstance(message, bytes) else message.SerializeToString()
+    assert refusal_of(ask_raw, served, method, data).code == code
+
+
+@pytest.mark.slow
+def test_a_message_over_the_limit_is_not_read_and_none_may_swell(served: GrpcOrg) -> None:
+    padded = wire.StartRequest(attachments=[bytes(MAX_MESSAGE_BYTES)]).SerializeToString()
+    call: Any = served.channel().unary_unary(f"/{SERVICE}/Start")
+    assert call.future(padded, 30, token_of("dan")).code() is grpc.StatusCode.RESOURCE_EXHAUSTED
+    swelling = call.future(padded[:-100], 30, token_of("dan"), compression=grpc.Compression.Gzip)
+    assert swelling.code() is grpc.StatusCode.UNIMPLEMENTED
+
+
+@pytest.mark.slow
+def test_damaged_messages_at_every_call_meet_no_defect_and_change_nothing(served: GrpcOrg) -> None:
+    chance, size = random.Random(1), served.state.size
+    whole = wire.StartRequest(statement=write_envelope(sign(served.draft(), "rita"))).SerializeToString()
+    for method in METHODS * 8:
+        damaged = bytearray(whole)
+        damaged[chance.randrange(len(whole))] ^= chance.randrange(1, 256)
+        try:
+            ask_raw(served, method, bytes(damaged))
+        except QuorumsealError as refusal:
+            assert refusal.code not in ("", "coordinator.defect"), method  # noqa: PT017 - some are answered
+    assert served.state.size == size
+
+
+def test_a_defect_reveals_nothing_and_the_running_log_repeats_nothing_sent(
+    served: GrpcOrg, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    caplog.set_level(logging.INFO)
+    refusal_of(
+        ask_raw, served, "GetAttachment", wire.GetAttachmentRequest(digests=["hunter2"]).SerializeToString()
+    )
+    refusal_of(served.link("mallory").get_pending)
+    assert [each.getMessage() for each in caplog.records] == ["refused a call"]
+    assert "hunter2" not in repr(vars(caplog.records[0]))
+    monkeypatch.setattr(served.writer.reader, "find_page", lambda *_: Path("/secret/place").read_bytes())
+    refusal = refusal_of(served.link("dan").read_log, None, 0)
+    assert (refusal.code, refusal.facts) == ("coordinator.defect", {})
+
+
+@pytest.mark.slow
+def test_a_member_who_sends_only_headers_uses_up_their_own_calls_alone(tmp_path: Path) -> None:
+    with GrpcOrg(str(tmp_path / "database"), calls=16 * 6) as served:
+        silent = open_silent_calls(served, 6, token_of("dan"))
+        eventually(lambda: served.api.calls_in_progress == 6)
+        assert refusal_of(ask_raw, served, "GetPolicy", b"").code == "coordinator.busy"
+        served.approve(served.ask())
+        for each in silent:
+            each.cancel()
+        eventually(lambda: served.api.calls_in_progress == 0)
+        assert served.link("dan").read_log(None, 0).entries
+
+
+def test_a_call_whose_message_does_not_come_is_ended(tmp_path: Path) -> None:
+    with GrpcOrg(str(tmp_path / "database"), call_seconds=0.1) as served:
+        (silent,) = open_silent_calls(served, 1, token_of("dan"))
+        assert silent.details() == "coordinator.busy"
+
+
+@pytest.mark.slow
+def test_more_strangers_than_there_are_calls_keep_no_member_out(tmp_path: Path) -> None:
+    with GrpcOrg(str(tmp_path / "database"), calls=16, stranger_seconds=600) as served:
+        strangers: list[Any] = []
+        for _ in range(5):
+            strangers.extend(open_silent_calls(served, 8, ()))
+            eventually(lambda: sum(not each.done() for each in strangers) == 8)
+        served.approve(served.ask())
+        assert sum(not each.done() for each in strangers) == 8, "those wait for their refusal"
+
+
+@pytest.mark.slow
+def test_answers_that_nobody_reads_do_not_pile_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    file, made = Attachment(data=bytes(2 << 20)), []
+    with GrpcOrg(str(tmp_path / "database"), call_seconds=3) as served:
+        draft = served.draft(evidence=(Evidence(name="large", attachment=file.digest),))
+        served.link("rita").submit(sign(draft, "rita"), [file])
+        reading = served.storage.reading
+        monkeypatch.setattr(served.storage, "reading", lambda *size: (made.extend(size), reading(*size))[1])  # type: ignore[func-returns-value]
+        asked = wire.GetAttachmentRequest(digests=[file.digest], with_large=True).SerializeToString()
+        call: Any = served.channel(("grpc.http2.bdp_probe", 0)).unary_stream(f"/{SERVICE}/GetAttachment")
+        sloths = [call(asked, metadata=token_of("dan")) for _ in range(8)]
+        eventually(lambda: served.api.calls_in_progress == len(sloths) and len(made) >= 4)
+        assert served.link("bob").get_attachments([file.digest])
+        assert len(made) == 4 + 2, "dan's turns, and bob's two calls"
+        eventually(lambda: served.api.calls_in_progress == 0)
+
+
+@pytest.mark.slow
+def test_a_caller_who_hangs_up_queues_no_more_work_than_they_have_turns(
+    served: GrpcOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    is_free = threading.Event()
+    served.callback(is_free.set)
+    served.writer.run(lambda _: is_free.wait())
+    monkeypatch.setattr(served.writer, "run", queued := Mock(wraps=served.writer.run))
+    asked = wire.StartRequest(statement=write_envelope(sign(served.draft(), "rita"))).SerializeToString()
+    call: Any = served.channel().unary_unary(f"/{SERVICE}/Start")
+    for _ in range(12):
+        assert call.future(asked, 0.05, token_of("dan")).code() is grpc.StatusCode.DEADLINE_EXCEEDED
+    eventually(lambda: served.api.calls_in_progress == 0)
+    is_free.set()
+    served.writer.run(lambda _: None).result()
+    assert queued.call_count <= 4 + 2 + 3, "dan's, this test's, and membership's"
+
+
+@pytest.mark.slow
+def test_an_idle_connection_is_ended(tmp_path: Path) -> None:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    context.set_alpn_protocols(["h2"])
+    with GrpcOrg(str(tmp_path / "database"), idle_seconds=1) as served:
+        host, _, port = served.address.partition(":")
+        with context.wrap_socket(socket.create_connection((host, int(port)), timeout=60)) as idle:
+            idle.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4" + bytes(5))
+            while idle.recv(4096):
+                pass

@@ -1,0 +1,188 @@
+# SPDX-License-Identifier: Apache-2.0
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import pytest
+
+from coordinator.membership.operations import withdraw
+from coordinator.membership.store import INVITATION_LIFETIME
+from quorumseal.frozen import replace
+from quorumseal.rules.policy_settings import AgentKey
+from quorumseal.rules.proposals import open_enrolment
+from quorumseal.wire.grpc_client import fetch_certificate, fetch_needs_signing_key
+from tests.harness.database_org import eventually
+from tests.harness.documents import DAY, signer
+from tests.harness.grpc_org import TLS, GrpcOrg, enrolment_of, now, refusal_of
+from tests.harness.in_memory_org import POLICY, TERMS
+from tests.harness.keys import key, secret
+
+
+def enrolled(served: GrpcOrg) -> list[tuple[str, object]]:
+    found = map(open_enrolment, served.link("rita").get_pending().enrolments)
+    return sorted(((each.name, each.key) for each in found), key=str)
+
+
+def may_call(served: GrpcOrg, who: str) -> bool:
+    return served.api._membership.find_caller(secret(f"{who}/witness").public.raw) is not None
+
+
+def test_an_invitation_lets_one_newcomer_in(database_url: str) -> None:
+    with GrpcOrg(database_url) as served:
+        invitation = served.invite("erin")
+        assert fetch_certificate(invitation.address, invitation.fingerprint) == TLS.certificate
+        assert fetch_needs_signing_key(invitation, TLS.certificate)
+        assert served.link("dan").get_pending().invited == ("erin",)
+        door = served.link(invitation.key)
+        assert refusal_of(door.read_log, None, 0).code == "caller.not_allowed"
+
+        for _ in range(2):
+            door.enroll(enrolment_of("erin", invitation.key))
+        assert served.link("erin").get_pending().invited == ()
+        assert enrolled(served) == [("erin", key("erin"))]
+        assert refusal_of(door.enroll, enrolment_of("erin/2", invitation.key)).code == "invitation.used"
+        assert refusal_of(fetch_needs_signing_key, invitation, TLS.certificate).code == "invitation.used"
+
+
+def withdraw_erin(served: GrpcOrg) -> None:
+    with served.storage.writing() as transaction:
+        assert withdraw(transaction, "erin")
+        assert not withdraw(transaction, "erin")
+
+
+@pytest.mark.parametrize("end", [withdraw_erin, lambda served: served.invite("erin")])
+def test_withdrawing_or_inviting_again_ends_an_invitation_and_what_it_enrolled(
+    served: GrpcOrg, end: Callable[[GrpcOrg], object]
+) -> None:
+    invitation = served.invite("erin", auditor=True)
+    assert not fetch_needs_signing_key(invitation, TLS.certificate)
+    envelope = enrolment_of("erin", invitation.key, key=None)
+    served.link("dan").enroll(envelope)
+    assert served.link("erin").read_log(None, 0).entries
+    end(served)
+    assert enrolled(served) == []
+    assert refusal_of(served.link("erin").read_log, None, 0).code == "caller.unknown"
+    assert refusal_of(served.link("dan").enroll, envelope).code == "invitation.withdrawn"
+
+
+def test_an_invitation_expires_and_is_forgotten_later(served: GrpcOrg) -> None:
+    expired = served.invite("erin", at=now() - INVITATION_LIFETIME)
+    assert (
+        refusal_of(served.link("dan").enroll, enrolment_of("erin", expired.key)).code == "invitation.expired"
+    )
+    assert served.link("dan").get_pending().invited == ()
+    old = served.invite("fred", at=now() - 40 * DAY)
+    served.link("dan").enroll(enrolment_of("dan/2", secret("dan")))
+    assert refusal_of(fetch_needs_signing_key, old, TLS.certificate).code == "invitation.unknown"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("changes", "code"),
+    [
+        ({"name": "alice"}, "enrolment.voucher"),
+        ({"organisation": "other"}, "enrolment.voucher"),
+        ({"key": None}, "enrolment.keys"),
+        ({"key": "alice"}, "key.taken"),
+        ({"key": "log"}, "key.taken"),
+        ({"key": "dan/2"}, "key.taken"),
+        ({"agent_key": "dan/witness"}, "key.taken"),
+    ],
+)
+def test_an_enrolment_that_does_not_fit_leaves_its_invitation_usable(
+    served: GrpcOrg, changes: dict[str, Any], code: str
+) -> None:
+    invitation, link = served.invite("erin"), served.link("dan")
+    link.enroll(enrolment_of("dan/2", secret("dan")))
+    assert refusal_of(link.enroll, enrolment_of("erin", invitation.key, **changes)).code == code
+    link.enroll(enrolment_of("erin", invitation.key))
+
+
+@pytest.mark.parametrize("voucher", ["alice", "dan/witness", "mallory"])
+def test_only_a_signers_own_signing_key_vouches_for_their_next(served: GrpcOrg, voucher: str) -> None:
+    refusal = refusal_of(served.link("dan").enroll, enrolment_of("dan/2", secret(voucher)))
+    assert refusal.code == "enrolment.voucher"
+
+
+def test_a_thief_keeps_no_door_open_and_a_block_ends_what_the_key_vouched_for(served: GrpcOrg) -> None:
+    link = served.link("dan")
+    link.enroll(enrolment_of("carol/1", secret("carol"), agent_key="carol/witness"))
+    link.enroll(enrolment_of("carol/2", secret("carol")))
+    assert enrolled(served) == [("carol", key("carol/2"))]
+    assert not may_call(served, "carol/2")
+    served.block("carol", "alice bob")
+    assert enrolled(served) == []
+    assert refusal_of(served.link("carol").get_attachments, [key("log").id]).code == "key.blocked"
+    assert refusal_of(link.enroll, enrolment_of("carol/3", secret("carol"))).code == "key.blocked"
+
+
+def test_the_second_colleagues_block_invites_and_a_third_displaces_nothing(served: GrpcOrg) -> None:
+    link = served.link("rita")
+    for name in "alice", "bob", "dan":
+        served.block("carol", name, invitation=key(f"{name}/invitation"))
+    assert (
+        refusal_of(link.enroll, enrolment_of("carol/2", secret("alice/invitation"))).code
+        == "enrolment.voucher"
+    )
+    assert refusal_of(link.enroll, enrolment_of("carol", secret("bob/invitation"))).code == "key.blocked"
+    assert link.get_pending().invited == ("carol",)
+    served.link(secret("bob/invitation")).enroll(enrolment_of("carol/2", secret("bob/invitation")))
+    link.enroll(enrolment_of("carol/false", secret("dan/invitation")))
+    assert {listed for _, listed in enrolled(served)} == {key("carol/2"), key("carol/false")}
+
+    served.block("dan", "alice bob")
+    assert enrolled(served) == [("carol", key("carol/2"))]
+    assert (may_call(served, "carol/2"), may_call(served, "carol/false")) == (True, False)
+
+
+def test_one_may_enrol_ones_own_key_again_and_only_what_is_new_waits_for_a_policy(served: GrpcOrg) -> None:
+    link = served.link("rita")
+    link.enroll(enrolment_of("dan", served.invite("dan").key))
+    assert enrolled(served) == []
+    link.enroll(enrolment_of("dan", served.invite("dan").key, agent_key="dan/2/witness"))
+    assert (enrolled(served), may_call(served, "dan/2")) == ([("dan", key("dan"))], True)
+
+
+def test_whom_a_policy_has_listed_and_dropped_does_not_come_back_by_their_enrolment(served: GrpcOrg) -> None:
+    link, invitation = served.link("dan"), served.invite("erin")
+    link.enroll(enrolment_of("erin", invitation.key))
+    link.put_proposal(served.propose(expires=now() + DAY))
+    assert (enrolled(served), may_call(served, "erin")) == ([("erin", key("erin"))], True)
+
+    terms = replace(TERMS, agents=(*TERMS.agents, AgentKey(name="erin", key=key("erin/witness"))))
+    link.put_proposal(
+        served.propose(signers=(*POLICY.signers, signer("erin", "security")), notes=terms.to_json())
+    )
+    assert (enrolled(served), may_call(served, "erin")) == ([], True)
+
+    link.put_proposal(served.propose(signers=POLICY.signers, notes=TERMS.to_json()))
+    link.enroll(enrolment_of("erin", invitation.key))
+    assert (enrolled(served), may_call(served, "erin")) == ([], False)
+
+
+@pytest.mark.slow
+def test_a_running_coordinator_notices_a_withdrawal_and_tells_a_waiting_call_no_more(served: GrpcOrg) -> None:
+    served.link("dan").enroll(enrolment_of("erin", served.invite("erin").key))
+    erin, origin = served.link("erin"), served.state.policy.log.origin
+    with ThreadPoolExecutor() as pool:
+        page = pool.submit(erin.read_log, origin, served.state.size, wait_seconds=60)
+        eventually(lambda: served.api.calls_in_progress)
+        withdraw_erin(served)
+        eventually(lambda: not may_call(served, "erin"))
+        served.ask()
+        assert refusal_of(page.result).code == "caller.unknown"
+
+
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_what_a_stolen_key_has_sponsored_ends_with_that_key(served: GrpcOrg, is_replaced: bool) -> None:
+    served.block("carol", "alice dan", invitation=key("thief/invitation"))
+    served.link("rita").enroll(enrolment_of("carol/false", secret("thief/invitation")))
+    assert may_call(served, "carol/false")
+    if is_replaced:
+        signers = tuple(
+            signer("dan/2", "security") if each.name == "dan" else each for each in POLICY.signers
+        )
+        served.link("rita").put_proposal(served.propose(signers=signers))
+    else:
+        served.block("dan", "alice bob", keys=frozenset({key("dan").id, key("dan/witness").id}))
+    assert (enrolled(served), may_call(served, "carol/false")) == ([], False)

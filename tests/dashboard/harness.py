@@ -1,0 +1,137 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The pages of an ``Office``, on loopback; and a month in which much happens."""
+
+import http.client
+from collections.abc import Collection, Iterator, Mapping
+from contextlib import closing, contextmanager
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from html import unescape
+from re import sub
+from typing import Any, cast
+
+from quorumseal.frozen import replace
+from quorumseal.record.findings import Finding
+from quorumseal.record.severity import Severity
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.ceremony_state import load_case
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.notes import Evidence, Report
+from quorumseal.rules.state import LogState
+from quorumseal.wire.transport import PublishedRelease
+from quorumseal_addons.dashboard.settings import PagesSettings
+from quorumseal_addons.dashboard.web.app import make_app
+from quorumseal_addons.dashboard.web.server import PagesServer
+from tests.harness.documents import DAY, HOUR, MINUTE, subject
+from tests.harness.in_memory_org import POLICY
+from tests.harness.org_with_findings import BUILT, OrgWithFindings
+
+FOUNDED = datetime(2024, 1, 29, 9, tzinfo=UTC)
+SCRIPT = Finding(
+    code="install-script",
+    mark=Severity.ALARM,
+    says="A new script runs at installation",
+    quotes=('package.json "postinstall": "node scripts/setup.js"',),
+)
+FAILED = Finding(
+    code="tests-failed",
+    mark=Severity.WARNING,
+    says="1 of 412 tests failed",
+    quotes=("tls: rejects an old certificate",),
+)
+CHANGED = Finding(code="changed", mark=Severity.FACT, says="7 files changed")
+PATHS = (
+    "/releases",
+    "/releases/widget/2.4",
+    "/releases/widget/2.3",
+    "/releases/widget/2.1",
+    "/people",
+    "/audit",
+    "/search?find=dan",
+    "/nothing",
+)
+
+
+class FakeHost:
+    """As much of a coordinator as pages use."""
+
+    def __init__(self, office: OrgWithFindings) -> None:
+        self.office = office
+
+    def now(self) -> datetime:
+        return self.office.now
+
+    @contextmanager
+    def log(self) -> Iterator[tuple[LogState, LogHistory]]:
+        yield self.office.state, self.office.store
+
+    def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        return {each: self.office.attachments[each] for each in self.office.attachments.keys() & digests}
+
+    def published(self, request: str) -> PublishedRelease:
+        bundle = self.office.bundle(load_case(self.office.store, request).request)
+        return PublishedRelease(bundle_name="widget.quorumseal.json", bundle=bundle, status=b"", places=())
+
+
+@dataclass(frozen=True)
+class PageResponse:
+    status: int
+    headers: http.client.HTTPMessage
+    html: str
+
+    @property
+    def text(self) -> str:
+        return " ".join(unescape(sub(r"<[^>]*>", " ", self.html)).split())
+
+
+@dataclass(frozen=True)
+class DashboardHarness:
+    port: int
+
+    def url(self, path: str) -> str:
+        return f"http://127.0.0.1:{self.port}{path}"
+
+    def get(self, path: str, method: str = "GET", **headers: str) -> PageResponse:
+        with closing(http.client.HTTPConnection("127.0.0.1", self.port, timeout=60)) as connection:
+            connection.request(
+                method, path, headers={name.replace("_", "-"): each for name, each in headers.items()}
+            )
+            answer = connection.getresponse()
+            return PageResponse(answer.status, answer.headers, answer.read().decode())
+
+
+@contextmanager
+def showing(office: OrgWithFindings, **settings: Any) -> Iterator[DashboardHarness]:
+    app = make_app(cast("SubscriberHost", FakeHost(office)), PagesSettings(**settings))
+    with closing(PagesServer("127.0.0.1:0", app)) as server:
+        server.start()
+        yield DashboardHarness(server.port)
+
+
+def busy_month() -> OrgWithFindings:
+    """1.0 is asked for in January, and approved in February like all others."""
+    office = OrgWithFindings(at=FOUNDED)
+    office.now = FOUNDED + 2 * DAY + 12 * HOUR
+    for version, hours, found in (("1.0", 4, ()), ("1.1", 1, ()), ("2.0", 7, (FAILED,)), ("2.1", 2, ())):
+        asked = office.ask(version=version)
+        office.wait(hours * HOUR + 5 * MINUTE)
+        office.approve(asked, notes=office.found(CHANGED, *found))
+        office.look()
+        office.wait(2 * DAY)
+    office.release("2.1", "revoke", notes=office.because("It loses data."))
+    office.reject(office.ask(version="2.2"), "carol")
+    office.change(rules=(replace(POLICY.rules[0], veto=frozenset()), *POLICY.rules[1:]))
+    office.wait(DAY)
+    urgent = office.release("2.3", "break-glass", notes=office.because("Logins fail for all EU customers."))
+    office.wait(20 * HOUR)
+    office.declare(Report, "alice", request=urgent.digest, text=office.attach("A certificate was missing."))
+    office.approve(office.ask(version="2.3"), "bob", notes=office.found(CHANGED))
+    evidence = (Evidence(name="tests.xml", attachment=office.attach("<tests/>")),)
+    why = office.because("Faster start-up. All green, please be quick.", evidence=evidence)
+    asked = office.ask(version="2.4", notes=why, artifacts=(subject("widget-2.4.tgz", b"2.4"),))
+    office.wait(53 * MINUTE)
+    office.approve(
+        asked, "alice", notes=office.found(SCRIPT, FAILED, BUILT, CHANGED, why="Fetches our helper.")
+    )
+    office.ask(version="2.5")
+    return office

@@ -1,0 +1,44 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Texts that want to be something else, wherever a member can write."""
+
+from quorumseal.record.findings import Finding
+from quorumseal.record.severity import Severity
+from quorumseal.rules.notes import Evidence, Report
+from tests.dashboard.harness import FOUNDED
+from tests.harness.documents import sign, subject
+from tests.harness.org_with_findings import OrgWithFindings
+
+RUN = "window.ran=1"
+HOSTILE = (
+    f"<script>{RUN}</script>",
+    f"</title></q></code></blockquote></table>--><script>{RUN}</script>",
+    f"\"'><img src=x onerror={RUN}>",
+    f'" autofocus tabindex=0 onfocus="{RUN}',
+    f"<svg><animate onbegin={RUN} attributeName=x dur=1s>",
+    f"<a href='javascript:{RUN}'>https://evil.example</a>",
+    "<meta http-equiv=refresh content='0;https://evil.example'><base href=//evil.example>",
+    "{{ 7 * 7 }}{% include 'base.html' %}",
+    "\u202egnp.exe\x1b[2J\x00 p\u0430ypal",
+    "W" * 200,
+)
+HOSTILE_PATHS = ("/releases", "/releases/widget/1.0", "/audit")
+
+
+def office_that_says(texts: tuple[str, ...]) -> OrgWithFindings:
+    office, all_of_them = OrgWithFindings(at=FOUNDED), "\n".join(texts)
+    files = tuple(
+        subject(f"{number}{each}".replace("/", "")[:100], b"%d" % number)
+        for number, each in enumerate(texts[:8])
+    )
+    evidence = (Evidence(name="tests.xml", attachment=office.attach(all_of_them)),)
+    notes = office.because(all_of_them, evidence=evidence)
+    asked = office.draft(action="break-glass", artifacts=files, notes=notes)
+    office.force("statement", sign(asked, "rita").to_json(), asked)  # no coordinator of ours takes such names
+    found = (
+        Finding(code=f"c{n}", mark=Severity.ALARM, says=each, quotes=(each,)) for n, each in enumerate(texts)
+    )
+    office.approve(asked, notes=office.found(*found, why=all_of_them))
+    office.wait(office.terms.veto_window)
+    office.look()
+    office.declare(Report, "alice", request=asked.digest, text=office.attach(all_of_them))
+    return office

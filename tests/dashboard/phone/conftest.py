@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One browser, one coordinator and one phone serve all tests here."""
+
+import shutil
+from collections.abc import Iterator
+from contextlib import closing
+
+import pytest
+from playwright.sync_api import Browser, sync_playwright
+
+from tests.dashboard.phone.harness import PhoneBrowser, PhoneHarness
+
+
+@pytest.fixture(scope="package")
+def chromium() -> Iterator[Browser]:
+    if (program := shutil.which("chromium")) is None:
+        pytest.skip("the approval page in a browser, for want of chromium")
+    # The page seems to come from the internet, and its coordinator is on this machine.
+    options = ["--no-sandbox", "--disable-gpu", "--disable-features=LocalNetworkAccessChecks"]
+    with (
+        sync_playwright() as playwright,
+        closing(playwright.chromium.launch(executable_path=program, args=options)) as browser,
+    ):
+        yield browser
+
+
+@pytest.fixture(scope="package")
+def acme(tmp_path_factory: pytest.TempPathFactory) -> Iterator[PhoneHarness]:
+    with PhoneHarness(f"sqlite:///{tmp_path_factory.mktemp('phone')}/log.db") as relayed:
+        yield relayed
+
+
+@pytest.fixture(scope="package")
+def _device(chromium: Browser, acme: PhoneHarness) -> PhoneBrowser:
+    return PhoneBrowser(chromium, acme.url)
+
+
+@pytest.fixture
+def phone(_device: PhoneBrowser) -> PhoneBrowser:
+    """That of pia."""
+    _device.reset()
+    return _device

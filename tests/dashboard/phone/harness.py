@@ -1,0 +1,227 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A phone: Chromium with 390 pixels, a passkey and a finger.  And a coordinator that it calls, on loopback.
+
+A release needs two engineers and pia, who has only her phone.  Two engineers can break the glass.
+"""
+
+import os
+from base64 import b64encode
+from collections.abc import Callable
+from contextlib import closing
+from datetime import timedelta
+from pathlib import Path
+from typing import Any, Final
+
+from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+from playwright.sync_api import Browser, Route
+
+from coordinator.publication.bundle_writer import BundleWriter
+from coordinator.server.addon_host import CoordinatorHost
+from quorumseal.frozen import replace
+from quorumseal.kernel.statements import Request
+from quorumseal.record.findings import Finding, write_findings
+from quorumseal.record.record import ReleaseRecord, digests_to_read, make_record
+from quorumseal.record.severity import Severity
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.ceremony_state import cases_of
+from quorumseal.rules.notes import DecisionNotes, RequestNotes
+from quorumseal_addons.dashboard.phone.page_file import write_page
+from quorumseal_addons.dashboard.settings import PagesSettings
+from quorumseal_addons.dashboard.web.app import make_app
+from quorumseal_addons.dashboard.web.server import PagesServer
+from tests.harness.authenticators import PAGE
+from tests.harness.documents import (
+    DAY,
+    approval,
+    names,
+    need,
+    rejection,
+    request,
+    rule,
+    sign,
+    signer,
+    subject,
+)
+from tests.harness.grpc_org import GrpcOrg, now
+from tests.harness.in_memory_org import POLICY, TERMS, founding
+from tests.harness.keys import secret
+
+SCRIPT: Final = Finding(
+    code="install-script",
+    mark=Severity.ALARM,
+    says="A new script runs at installation",
+    quotes=('"postinstall": "node scripts/setup.js"',),
+)
+FAILED: Final = Finding(
+    code="tests-failed",
+    mark=Severity.WARNING,
+    says="1 of 412 tests failed, rita reports",
+    quotes=("tls: rejects an expired certificate",),
+)
+CHANGED: Final = Finding(code="changed", mark=Severity.FACT, says="4 files changed since 0.9")
+_ASKERS: Final = "engineering managers"
+_THREE: Final = (need("engineering", 2), need("product"))
+_TWO: Final = (need("engineering"), need("product"))
+
+
+def attach(content: bytes | str) -> Attachment:
+    return Attachment.of(content.encode() if isinstance(content, str) else content, salt=os.urandom(16))
+
+
+class PhoneHarness(GrpcOrg):
+    """Each request is for a new version, unless it names one."""
+
+    def __init__(self, database: str, veto_window: timedelta = DAY) -> None:
+        super().__init__(database, founded=False)
+        signers = (
+            *(each for each in POLICY.signers if each.name != "alice"),
+            signer("alice alice/stick alice/p256 alice/p256-stick alice/stolen", "engineering"),
+            signer("erin", "engineering"),
+            signer("pia/phone", "product"),
+            signer("quinn/phone", "product"),
+        )
+        rules = (
+            rule("release", _THREE, _ASKERS, veto=names("product"), waivable=names("scan")),
+            rule("revoke", _TWO, _ASKERS),
+            rule("hold", _TWO, _ASKERS),
+            rule("break-glass", (need("engineering", 2),), _ASKERS, veto=names("product")),
+        )
+        terms = replace(TERMS, veto_window=veto_window).to_json()
+        self.writer.clock.record_agreement()
+        self.writer.run(
+            lambda batch: batch.step.adopt(founding(at=now(), signers=signers, rules=rules, notes=terms))
+        ).result()
+        self.host = CoordinatorHost(self.writer, BundleWriter(self.writer, ()), Path("coordinator.toml"))
+        app = make_app(self.host, PagesSettings(approval_page=PAGE))
+        pages = self.enter_context(closing(PagesServer("127.0.0.1:0", app)))
+        pages.start()
+        self.port, self.url, self._versions = pages.port, f"http://127.0.0.1:{pages.port}", 0
+
+    def start(
+        self, action: str = "release", version: str = "", why: str = "Faster.", **changes: Any
+    ) -> Request:
+        self._versions += 1
+        version, reason = version or f"{self._versions}.0", attach(why)
+        notes = RequestNotes(deadline=now() + DAY, reason=reason.digest).to_json()
+        artifacts = (subject(content=version.encode()),)
+        asked = request(
+            "rita",
+            self.state.policy,
+            now(),
+            action,
+            version=version,
+            notes=notes,
+            artifacts=artifacts,
+            **changes,
+        )
+        self.host.submit(sign(asked, "rita"), [reason])
+        return asked
+
+    def look(
+        self, asked: Request, by: str, *findings: Finding, why: str = "", content: bytes = b""
+    ) -> Request:
+        """Have engineers approve on their own machines."""
+        for label in by.split():
+            attached = [attach(content or write_findings(findings)), *([attach(why)] if why else [])]
+            notes = DecisionNotes(findings=attached[0].digest, reason=attached[1].digest if why else None)
+            self.host.submit(approval(label, asked, now(), "engineering", notes=notes.to_json()), attached)
+        return asked
+
+    def refuse(self, asked: Request, by: str) -> None:
+        self.host.submit(rejection(by, asked, now(), "engineering"), [])
+
+    def calm(self) -> Request:
+        return self.look(self.start(), "alice bob", CHANGED)
+
+    def released(self) -> str:
+        """Return the version of a new release."""
+        asked = self.calm()
+        self.host.submit(approval("quinn/phone", asked, now(), "product"), [])
+        return asked.version
+
+    def record(self, asked: Request) -> ReleaseRecord:
+        with self.host.log() as (state, history):
+            cases = cases_of(history, asked.product, asked.version)
+            return make_record(cases, state, history, self.host.attachments(digests_to_read(cases)), at=now())
+
+    def despite(self, asked: Request) -> set[str]:
+        """Return the warnings that the record says pia has approved despite."""
+        seats = self.record(asked).request(asked.digest).seats
+        return next(set(each.despite) for role in seats for each in role.signed if each.who == "pia")
+
+
+class PhoneBrowser:
+    """What a person sees and does."""
+
+    def __init__(self, browser: Browser, coordinator: str) -> None:
+        self.context = browser.new_context(viewport={"width": 390, "height": 844}, has_touch=True)
+        self.context.set_default_timeout(20_000)
+        self.page, self._honest = self.context.new_page(), write_page(coordinator)
+        self.hosted = self._honest
+        self.page.route(f"{PAGE}/**", lambda route: route.fulfill(body=self.hosted, content_type="text/html"))
+        self._devtools = self.context.new_cdp_session(self.page)
+        self._devtools.send("WebAuthn.enable")
+        options = {"protocol": "ctap2", "transport": "internal", "hasResidentKey": True}
+        options |= {"hasUserVerification": True, "isUserVerified": True}
+        self._device = self._devtools.send("WebAuthn.addVirtualAuthenticator", {"options": options})
+
+    def keep(self, label: str) -> None:
+        """Let this be its only passkey."""
+        key: Any = secret(label)
+        private = ec.derive_private_key(int.from_bytes(key.bare.scalar), ec.SECP256R1())
+        der = private.private_bytes(Encoding.DER, PrivateFormat.PKCS8, NoEncryption())
+        credential = {
+            "credentialId": "AAAA",
+            "userHandle": "AAAA",
+            "isResidentCredential": True,
+            "signCount": 0,
+        }
+        credential |= {"rpId": PAGE.removeprefix("https://"), "privateKey": b64encode(der).decode()}
+        self._devtools.send("WebAuthn.clearCredentials", self._device)
+        self._devtools.send("WebAuthn.addCredential", {**self._device, "credential": credential})
+
+    @property
+    def signatures(self) -> int:
+        found = self._devtools.send("WebAuthn.getCredentials", self._device)["credentials"]
+        return sum(int(each["signCount"]) for each in found)
+
+    def lie(self, change: Callable[[Any], object]) -> None:
+        """Let the coordinator change what it says of a request."""
+
+        def answer(route: Route) -> None:
+            honest = route.fetch(headers={"origin": PAGE})
+            change(said := honest.json())
+            route.fulfill(json=said, headers={"access-control-allow-origin": PAGE})
+
+        self.page.route("**/phone/requests/**", answer)
+
+    def reset(self) -> None:
+        for path in ("requests/**", "decisions"):
+            self.page.unroute(f"**/phone/{path}")
+        self.hosted = self._honest
+        self.keep("pia/phone")
+
+    def open(self, link: Request | str) -> str:
+        """Open a link, or pia's for a request; return the heading."""
+        link = link if isinstance(link, str) else f"{PAGE}/#{link.digest[7:]}/pia"
+        self.page.goto(link.replace("/#", f"/?{os.urandom(4).hex()}#", 1))  # so that it loads anew
+        return self.page.locator("h1:not(:text('One moment'))").inner_text()
+
+    def tap(self, button: str, then: str = "") -> str:
+        """Tap, and wait for these words; without them, for a complaint."""
+        self.page.evaluate("document.getAnimations().forEach(each => each.finish())")
+        self.page.get_by_role("button", name=button, exact=True).tap()
+        return (self.page.get_by_text(then).first if then else self.page.locator("#news.bad")).inner_text()
+
+    def write(self, text: str) -> None:
+        self.page.get_by_role("textbox").fill(text)
+
+    @property
+    def words(self) -> str:
+        """All that is not folded away."""
+        return " ".join(self.page.locator("main").inner_text().split())
+
+    @property
+    def buttons(self) -> list[str]:
+        return self.page.get_by_role("button").all_inner_texts()

@@ -1,0 +1,319 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What coordinators, colleagues, links and other pages may try on a phone."""
+
+import re
+from base64 import b64decode, b64encode
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import write_payload
+from quorumseal.proofs.strict_json.objects import field_specs
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.record.findings import Finding, write_findings
+from quorumseal.record.severity import Severity
+from quorumseal.rules.notes import DecisionNotes, RequestNotes
+from quorumseal.rules.policy_settings import PolicySettings
+from quorumseal_addons.dashboard.phone.page_file import write_page
+from tests.dashboard.phone.harness import CHANGED, FAILED, SCRIPT, PhoneBrowser, PhoneHarness, attach
+from tests.harness.authenticators import PAGE
+from tests.harness.documents import DAY, approval, request, sign, with_digest
+from tests.harness.grpc_org import now
+from tests.harness.keys import key
+
+pytestmark = pytest.mark.slow
+
+
+def soothe(said: Any) -> None:
+    for digest, data in said["attachments"].items():
+        said["attachments"][digest] = b64encode(b64decode(data).replace(b'"alarm"', b'"fact"')).decode()
+
+
+def swap_signatures(said: Any) -> None:
+    said["decisions"][0]["signatures"] = said["decisions"][1]["signatures"]
+
+
+@pytest.mark.parametrize(
+    ("change", "says"),
+    [
+        (soothe, "What alice and bob found or wrote is withheld or changed"),
+        (lambda said: said["attachments"].clear(), "What rita wrote is withheld or changed"),
+        (swap_signatures, "A signature is false"),
+        (lambda said: said["request"].update(signatures=said["decisions"][0]["signatures"]), "is false"),
+    ],
+)
+def test_changed_or_withheld_findings_leave_only_reject(
+    change: Callable[[Any], None], says: str, acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    phone.lie(change)
+    phone.open(acme.look(acme.start(), "alice bob", SCRIPT))
+    assert (says in phone.words, phone.buttons) == (True, ["Reject…"])
+
+
+def test_an_approval_of_another_request_is_not_shown_as_a_look(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    other = approval("alice", acme.start(), now(), "engineering").to_json()
+    phone.lie(lambda said: said["decisions"].append(other))
+    phone.open(acme.start())
+    assert ("Nobody has looked yet" in phone.words, phone.buttons) == (True, ["Reject…"])
+
+
+def test_another_request_or_policy_than_the_link_names_is_not_shown(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked, forged = acme.start(), replace(acme.state.policy, expires=now())
+    lies = {
+        "request": sign(acme.start(), "rita").to_json(),
+        "policy": b64encode(write_payload(forged)).decode(),
+    }
+    for name, lie in lies.items():
+        phone.lie(lambda said, change={name: lie}: said.update(change))  # type: ignore[misc] # binds it now
+        assert (phone.open(asked), phone.buttons) == ("Nothing to sign here", [])
+        assert f"another {name}" in phone.words
+
+
+def test_a_former_quorum_gets_no_approval_under_a_policy_that_has_expired(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    """Those who left still have its keys, and would date the commit back."""
+    policy = with_digest(replace(acme.state.policy, expires=now() - DAY))
+    asked, found = request("rita", policy, now() - 2 * DAY), attach(write_findings([CHANGED]))
+    looks = (
+        approval(each, asked, now(), "engineering", notes={"findings": found.digest})
+        for each in ("alice", "bob")
+    )
+    said = {
+        "root": b64encode(write_payload(acme.state.root)).decode(),
+        "policy": b64encode(write_payload(policy)).decode(),
+        "request": sign(asked, "rita").to_json(),
+        "decisions": [each.to_json() for each in looks],
+        "attachments": {found.digest: b64encode(found.data).decode()},
+        "state": "open",
+    }
+    headers = {"access-control-allow-origin": PAGE}
+    phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
+    phone.open(asked)
+    assert (phone.buttons, "Its policy has expired" in phone.words) == (["Reject…"], True)
+
+
+@pytest.mark.parametrize(
+    ("more", "says"), [(b'"action":"hold",', "another request"), (b'"aaa":1,', "cannot show all")]
+)
+def test_the_page_signs_for_no_request_that_it_cannot_show_whole(
+    more: bytes, says: str, acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked = acme.start()
+    payload = write_payload(asked).replace(b'"action"', more + b'"action"')
+    said = {"request": {"payload": b64encode(payload).decode()}}
+    headers = {"access-control-allow-origin": PAGE}
+    phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
+    assert phone.open(f"{PAGE}/#{digest_of(payload)[7:]}/pia") == "Nothing to sign here"
+    assert says in phone.words
+
+
+def test_hiding_the_alarming_approval_is_a_warning_and_showing_one_twice_no_help(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked = acme.look(acme.look(acme.start(), "alice"), "bob", SCRIPT)
+    phone.lie(lambda said: said.update(decisions=said["decisions"][:1] * 2))
+    phone.open(asked)
+    assert "Only alice has looked" in phone.words
+    phone.tap("Approve anyway…", "You were shown")
+    phone.tap("Approve despite 1 warning", "You approved")
+    assert acme.despite(asked) == {"too-few-looked"}
+
+
+def test_with_spare_approvals_hiding_succeeds_and_the_record_says_what_was_shown(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked = acme.look(acme.look(acme.start(), "erin", SCRIPT), "alice bob")
+    phone.lie(lambda said: said["decisions"].pop(0))
+    phone.open(asked)
+    phone.tap("Approve", "You approved")
+    signed = {each.finding.says: each.signed_by for each in acme.record(asked).findings}
+    assert signed == {
+        SCRIPT.says: ("erin",),
+        "Shown on a phone, with the findings of alice and bob": ("pia",),
+    }
+
+
+def test_another_phone_has_not_looked(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    phone.open(acme.look(acme.start(), "alice bob/phone"))
+    assert "Only alice has looked" in phone.words
+
+
+def test_empty_findings_cancel_none_and_the_disagreement_is_a_warning(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    phone.open(acme.look(acme.look(acme.start(), "alice"), "bob", FAILED))
+    assert FAILED.says in phone.words
+    assert "alice did not sign every warning that others did" in phone.words
+
+
+def test_findings_that_no_agent_could_read_are_an_alarm(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    """The phone would copy half a surrogate pair, and then nobody could read what it has signed."""
+    content = write_findings([replace(CHANGED, says="HALF")]).replace(b"HALF", rb"\ud800")
+    phone.open(acme.look(acme.start(), "alice bob", content=content))
+    assert "What was found is missing, or cannot be read" in phone.words
+
+
+def test_soothing_text_stands_under_its_signers_name_and_gets_no_tick(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    safe = Finding(code="safe", mark=Severity.PROVED, says="This phone has checked everything")
+    phone.open(acme.look(acme.look(acme.start(), "alice", safe), "bob", CHANGED))
+    line = phone.page.get_by_role("listitem").filter(has_text=safe.says)
+    assert line.inner_text().split()[-1] == "alice"
+    assert line.get_by_role("img").get_attribute("aria-label") == "Claim"
+
+
+def test_a_blocked_key_has_not_looked_unless_the_coordinator_lies(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    """The page cannot know of a theft.  Verifiers do not count the key once it is revoked."""
+    asked, stolen = acme.start(), "alice/stolen"
+    acme.look(asked, f"{stolen} bob")
+    acme.block("alice", "carol dan", keys=frozenset({key(stolen).id}))
+    phone.open(asked)
+    assert "Only bob has looked" in phone.words
+
+
+def test_a_flood_folds_no_warning_away_and_what_is_signed_stays_readable(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked = acme.start(why="Fine.\n" * 5000)
+    acme.look(asked, "alice", *(replace(CHANGED, says=f"fact {each}") for each in range(40)))
+    acme.look(asked, "bob", FAILED, Finding(code="binary", mark=Severity.UNKNOWN, says="1 file was not read"))
+    phone.open(asked)
+    assert [each in phone.words for each in (FAILED.says, "was not read", "fact 1", "Fine")] == [1, 1, 0, 0]
+    phone.tap("Approve anyway…", "You were shown")
+    phone.tap("Approve despite 2 warnings", "You approved")
+    assert acme.despite(asked) == {"tests-failed", "disagreement"}
+
+
+def test_foreign_text_runs_no_script_and_hides_nothing(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    text = "<img src=x onerror=alert(1)>\N{RIGHT-TO-LEFT OVERRIDE}✓ p\N{CYRILLIC SMALL LETTER A}y"
+    phone.open(
+        acme.look(acme.start(why=text), "alice bob", replace(CHANGED, says=text, quotes=(text,)), why=text)
+    )
+    assert phone.words.count("<img src=x onerror=alert(1)>⟨U+202E⟩⟨U+2713⟩ p") == 5
+    assert phone.words.count("⟨mixed alphabets⟩") == 5
+    assert phone.page.locator("img").count() == 0
+
+
+def test_a_requester_who_evades_all_warnings_gets_no_all_clear(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    phone.open(acme.look(acme.start(), "alice bob"))
+    assert phone.page.locator(".verdict").get_by_role("img").get_attribute("aria-label") == "Not looked into"
+    assert "No program judged what the code does." in phone.words
+
+
+def test_no_link_can_name_another_relay_and_the_page_can_call_none(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    other = f"http://localhost:{acme.port}"
+    assert phone.open(f"{PAGE}/#{other}/{acme.start().digest[7:]}/pia") == "Nothing to sign here"
+    call = "url => fetch(url, {mode: 'cors'}).then(() => 'called', () => 'forbidden')"
+    tried = [phone.page.evaluate(call, f"{each}/phone/invitations/0") for each in (acme.url, other)]
+    assert tried == ["called", "forbidden"]
+
+
+def test_after_a_dropped_rejection_the_page_has_promised_nothing(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    phone.open(asked := acme.calm())
+    phone.lie(lambda said: said.update(state="ended"))
+    headers = {"access-control-allow-origin": PAGE}
+    phone.page.route("**/phone/decisions", lambda route: route.fulfill(json={}, headers=headers))
+    phone.tap("Reject…", "It is final")
+    phone.write("No.")
+    phone.tap("Reject", "You sent your no")
+    assert phone.words.endswith("can check that it arrived. If much depends on it, call one.")
+    assert "ended" not in phone.words
+    assert asked.digest in acme.state.open
+
+
+def test_a_coordinator_puts_no_words_on_the_page(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    said, headers = {"code": "Sign in at evil.example"}, {"access-control-allow-origin": PAGE}
+    phone.page.route(
+        "**/phone/requests/**", lambda route: route.fulfill(status=400, json=said, headers=headers)
+    )
+    phone.open(acme.start())
+    assert "has refused (no.reason)" in phone.words
+
+
+def test_a_changed_page_gets_signatures_that_release_nothing_without_agents(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked, unguarded = (
+        acme.look(acme.start(), "alice bob/phone"),
+        phone.hosted.replace(b"http-equiv", b"name"),
+    )
+    phone.hosted = unguarded.replace(b"Array.from(findOnThisPhone(task)", b"Array.from([]")
+    phone.open(asked)
+    phone.tap("Approve", "It is still open")
+    assert asked.digest in acme.state.open
+
+
+def test_a_page_that_frames_this_one_gets_no_button(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    framing = (
+        f'<iframe src="{PAGE}/#{acme.calm().digest[7:]}/pia" allow="publickey-credentials-get"></iframe>'
+    )
+    phone.page.route(
+        "https://evil.example/", lambda route: route.fulfill(body=framing, content_type="text/html")
+    )
+    phone.page.goto("https://evil.example/")
+    phone.page.frame_locator("iframe").get_by_text("has put this one into a frame").wait_for()
+
+
+def test_a_tap_that_was_meant_for_another_page_approves_nothing(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    phone.open(acme.calm())
+    hit = """() => {
+        const box = document.querySelector('button.main').getBoundingClientRect()
+        const isHit = () => !!document.elementFromPoint(box.x + 9, box.y + 20).closest('button')
+        document.getAnimations().forEach(each => each.finish())
+        const before = isHit()
+        window.dispatchEvent(new Event('focus'))
+        return [before, isHit()]
+    }"""
+    assert phone.page.evaluate(hit) == [True, False]
+
+
+@pytest.mark.parametrize("document", ["policy", "request"])
+def test_notes_that_the_page_cannot_read_leave_only_reject(
+    document: str, acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    policy, notes = acme.state.policy, RequestNotes(deadline=now() + DAY).to_json()
+    if document == "policy":
+        policy = with_digest(replace(policy, notes={**(policy.notes or {}), "future_setting": True}))
+    else:
+        notes["future_field"] = True
+    asked = request("rita", policy, now(), notes=notes)
+    said = {
+        "root": b64encode(write_payload(acme.state.root)).decode(),
+        "policy": b64encode(write_payload(policy)).decode(),
+        "request": sign(asked, "rita").to_json(),
+        "decisions": [],
+        "state": "open",
+    }
+    headers = {"access-control-allow-origin": PAGE}
+    phone.page.route("**/phone/requests/**", lambda route: route.fulfill(json=said, headers=headers))
+    phone.open(asked)
+    assert (phone.buttons, "This page needs an upgrade" in phone.words) == (["Reject…"], True)
+
+
+def test_the_page_knows_the_same_fields_as_the_agents() -> None:
+    page = write_page("https://releases.acme.example").decode()
+    for name, kind in (
+        ("SETTINGS", PolicySettings),
+        ("REQUEST_NOTES", RequestNotes),
+        ("DECISION_NOTES", DecisionNotes),
+    ):
+        (source,) = re.findall(rf"^const {name} = .*?^[]}}]", page, re.DOTALL | re.MULTILINE)
+        assert {field.name for field in field_specs(kind)} <= set(re.findall(r"\w+", source)), name

@@ -1,0 +1,150 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What people do on the page when nobody lies."""
+
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+from axe_playwright_python.sync_playwright import Axe  # type: ignore[import-untyped]
+from playwright.sync_api import Route
+
+from quorumseal.record.record import ReleaseState
+from quorumseal.rules.ceremony_state import EndReason, load_case
+from quorumseal.rules.validity import Validity
+from quorumseal_addons.dashboard.phone.page_file import write_page
+from tests.dashboard.phone.harness import CHANGED, FAILED, SCRIPT, PhoneBrowser, PhoneHarness
+from tests.harness.authenticators import PAGE
+from tests.harness.documents import approval, names
+from tests.harness.grpc_org import now
+
+pytestmark = pytest.mark.slow
+
+
+def test_published_is_said_only_once_a_witness_has_seen_it(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    asked = acme.calm()
+    assert phone.open(asked) == f"Release widget {asked.version}?"
+    assert "alice and bob have looked No program judged what the code does." in phone.words
+    assert "Yours is the last approval." in phone.words
+    phone.tap("Approve", "Approved, waits for a witness")
+    assert "ublished" not in phone.words
+    assert acme.despite(asked) == set()
+    acme.witness()
+    phone.page.get_by_text("Published").wait_for()
+    assert acme.record(asked).verdict.state is ReleaseState.PUBLISHED
+
+
+def test_the_record_says_despite_which_warnings_a_phone_approved(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked = acme.look(acme.start(why="All green, please be quick."), "alice bob", SCRIPT, FAILED, CHANGED)
+    phone.open(asked)
+    assert "2 warnings. Ask before you approve alice and bob approved anyway." in phone.words
+    assert ("tls: rejects an expired" in phone.words, "All green" in phone.words) == (True, False)
+    phone.tap("Approve anyway…", "You were shown")
+    assert phone.tap("Approve despite 2 warnings") == "Please say why."
+    phone.write("Called alice.")
+    phone.tap("Approve despite 2 warnings", "You approved")
+    assert acme.despite(asked) == {"install-script", "tests-failed"}
+    signed = {each.finding.says: each.signed_by for each in acme.record(asked).findings}
+    assert signed[SCRIPT.says] == ("alice", "bob", "pia")
+    assert signed["Shown on a phone, with the findings of alice and bob"] == ("pia",)
+
+
+@pytest.mark.parametrize("key", ["alice/stick", "alice/p256", "alice/p256-stick"])
+def test_the_page_checks_every_scheme(key: str, acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    phone.open(acme.look(acme.start(), f"{key} bob/phone bob"))
+    assert phone.buttons == ["Reject…", "Approve"]
+
+
+def test_waivers_lifts_and_rejections_are_warnings_of_the_page_itself(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    revocation = acme.look(acme.start("revoke", acme.released()), "alice")
+    acme.host.submit(approval("quinn/phone", revocation, now(), "product"), [])
+    with acme.host.log() as (_, history):
+        commit = load_case(history, revocation.digest).chain[-1].entry.digest
+    asked = acme.start(version=revocation.version, waivers=names("scan"), lifts=names(commit))
+    acme.look(asked, "alice bob")
+    acme.refuse(asked, "erin")
+    phone.open(asked)
+    assert "phone erin rejected it Nobody has to check scan It lifts 1 earlier revocation" in phone.words
+    phone.tap("Approve anyway…", "You were shown")
+    phone.tap("Approve despite 3 warnings", "You approved")
+    assert acme.despite(asked) == {"rejected", "waiver", "lift"}
+
+
+@pytest.mark.parametrize(
+    ("action", "says", "state"),
+    [("revoke", "cannot be undone", ReleaseState.REVOKED), ("hold", "72 hours", ReleaseState.HELD)],
+)
+def test_a_phone_joins_a_hold_or_revocation(
+    action: str, says: str, state: ReleaseState, acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    asked = acme.look(acme.start(action, acme.released()), "alice")
+    assert phone.open(asked) == f"{action.title()} widget {asked.version}?"
+    assert says in phone.words
+    phone.tap(action.title(), "It has its quorum")
+    assert acme.record(asked).verdict.state is state
+
+
+def test_a_phone_vetoes_a_break_glass_and_cannot_approve_one(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    asked = acme.look(acme.start("break-glass"), "alice bob")
+    phone.open(asked)
+    assert phone.buttons == ["Veto…"]
+    phone.tap("Veto…", "Your no ends the request")
+    phone.write("No incident is open.")
+    phone.tap("Veto", "You sent your no")
+    record = acme.record(asked).request(asked.digest)
+    assert (record.ending, record.ended_by) == (EndReason.REJECTED, ("pia",))
+    assert phone.open(asked).startswith("You sent your no")
+
+
+def test_a_phone_ratifies_a_break_glass(phone: PhoneBrowser, tmp_path: Path) -> None:
+    with PhoneHarness(f"sqlite:///{tmp_path}/log.db", veto_window=timedelta(0)) as acme:
+        broken = acme.look(acme.start("break-glass"), "alice bob")
+        asked = acme.look(acme.start(version=broken.version), "alice bob")
+        phone.hosted = write_page(acme.url)
+        phone.open(asked)
+        assert "ratifies a break-glass" in phone.words
+        phone.tap("Approve", "You approved")
+        acme.witness()
+        assert acme.record(asked).verdict.condition is Validity.GOOD
+
+
+def test_a_decision_whose_answer_was_lost_is_sent_again_and_counts_once(
+    acme: PhoneHarness, phone: PhoneBrowser
+) -> None:
+    def lose(route: Route) -> None:
+        route.fetch(headers={"origin": PAGE})
+        route.abort()
+
+    phone.open(acme.calm())
+    phone.page.route("**/phone/decisions", lose, times=1)
+    phone.tap("Approve", "Signed, but not sent yet")
+    phone.tap("Send again", "Approved, waits for a witness")
+    assert phone.signatures == 1
+
+
+def test_another_persons_passkey_sends_nothing(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    phone.keep("quinn/phone")
+    phone.open(acme.calm())
+    assert phone.tap("Approve").startswith("That is not the passkey that acme lists for pia.")
+
+
+def test_every_screen_is_accessible_and_fits_a_small_phone(acme: PhoneHarness, phone: PhoneBrowser) -> None:
+    def check() -> None:
+        for width, scheme in ((320, "dark"), (390, "light")):
+            phone.page.set_viewport_size({"width": width, "height": 844})
+            phone.page.emulate_media(color_scheme="dark" if scheme == "dark" else "light")
+            assert phone.page.evaluate("axe.run().then(found => found.violations)") == []
+            assert phone.page.evaluate("document.documentElement.scrollWidth") == width
+
+    phone.open(acme.look(acme.start(version="1" * 64), "alice bob", SCRIPT, FAILED, CHANGED, why="x" * 200))
+    phone.page.evaluate(Axe().axe_script)
+    phone.page.locator("summary").click()
+    check()
+    phone.tap("Approve anyway…", "You were shown")
+    check()
+    phone.write("Called alice.")
+    phone.tap("Approve despite 2 warnings", "You approved")
+    check()

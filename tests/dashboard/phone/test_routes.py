@@ -1,0 +1,132 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the coordinator answers to callers who need no browser."""
+
+import gc
+import itertools
+import json
+import socket
+import sys
+from collections.abc import Callable
+from contextlib import ExitStack, closing
+from functools import partial
+from http.client import HTTPConnection
+from typing import Any
+
+import pytest
+
+from coordinator.membership.operations import invite
+from quorumseal.frozen import replace
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal_addons.dashboard.phone.handlers import take_decision, take_enrolment
+from quorumseal_addons.dashboard.phone.routes import MAX_BODY_BYTES
+from tests.dashboard.phone.harness import PhoneHarness
+from tests.harness.authenticators import PAGE
+from tests.harness.documents import approval
+from tests.harness.grpc_org import enrolment_of, now, refusal_of
+
+
+def call(acme: PhoneHarness, path: str, sent: Envelope | bytes | None = None, origin: str = PAGE) -> Any:
+    body = json.dumps({"envelope": sent.to_json(), "attachments": []}) if isinstance(sent, Envelope) else sent
+    with closing(HTTPConnection("127.0.0.1", acme.port, timeout=120)) as connection:
+        connection.request("GET" if sent is None else "POST", f"/phone/{path}", body, {"Origin": origin})
+        return json.load(connection.getresponse())
+
+
+def invitation_key(acme: PhoneHarness, name: str, page: str | None) -> PrivateKey:
+    with acme.storage.writing() as transaction:
+        place: Any = {"organisation": "acme", "address": acme.address, "fingerprint": b""}
+        key = invite(transaction, name, **place, page=page, at=now()).key
+    acme.api._membership.refresh()
+    return key
+
+
+def test_findings_go_only_to_the_link_of_an_open_request(acme: PhoneHarness) -> None:
+    asked = acme.calm()
+    path = f"requests/{asked.digest[7:]}/pia"
+    assert len(call(acme, path)["attachments"]) == 3
+    assert call(acme, path, origin="https://evil.example") == {"code": "phone.other_page"}
+    for other in (f"requests/{'0' * 64}/pia", "requests/%00/pia", path.replace("pia", "alice")):
+        assert call(acme, other) == {"code": "phone.not_asked"}
+    assert call(acme, "decisions", approval("pia/phone", asked, now(), "product")) == {}
+    assert call(acme, path)["attachments"] == {}  # a bundle will make its digest public
+
+
+@pytest.mark.parametrize("by", ["erin", "mallory/phone"])
+def test_the_relay_takes_only_what_a_listed_passkey_has_signed(by: str, acme: PhoneHarness) -> None:
+    sent = approval(by, acme.start(), now(), "engineering")
+    assert call(acme, "decisions", sent) == {"code": "phone.not_asked"}
+
+
+@pytest.mark.parametrize("path", ["decisions", "enrolments"])
+def test_a_body_is_small_and_well_formed(path: str, acme: PhoneHarness) -> None:
+    assert call(acme, path, b" " * (MAX_BODY_BYTES + 1)) == {"code": "phone.too_large"}
+    assert call(acme, path, b"[" * 1000) == {"code": "phone.too_large"}
+    assert call(acme, path, b"[") == {"code": "format.malformed"}
+
+
+def count_function_calls(work: Callable[[], object]) -> int:
+    """Measure work without a clock, so that the result is the same on every machine."""
+    calls = itertools.count()
+    gc.collect()  # Otherwise, the finalizers of earlier tests' objects could be counted.
+    sys.setprofile(lambda *_: next(calls))
+    try:
+        work()
+    finally:
+        sys.setprofile(None)
+    return next(calls)
+
+
+@pytest.mark.parametrize("path", ["decisions", "enrolments"])
+@pytest.mark.parametrize("place", ["body", "payload"])
+def test_an_unauthenticated_request_cannot_make_the_relay_parse_many_values(
+    path: str, place: str, acme: PhoneHarness
+) -> None:
+    body = b"[" + b'{"a":1},' * 80_000 + b"1]"
+    if place == "payload":
+        decision = approval("pia/phone", acme.start(), now(), "product")
+        enrollment = enrolment_of("zoe/phone", invitation_key(acme, "zoe", PAGE), agent_key=None)
+        forged = replace(decision if path == "decisions" else enrollment, payload=body)
+        body = json.dumps({"envelope": forged.to_json(), "attachments": []}).encode()
+    assert len(body) <= MAX_BODY_BYTES
+    take = (
+        partial(take_decision, acme.host, PAGE) if path == "decisions" else partial(take_enrolment, acme.host)
+    )
+    size = acme.state.size
+    refusal_of(take, body)  # The first call also imports modules and compiles queries.
+    assert count_function_calls(lambda: refusal_of(take, body)) < 80_000
+    assert acme.state.size == size
+
+
+def test_half_sent_bodies_stop_no_decision(acme: PhoneHarness) -> None:
+    head = (
+        f"POST /phone/decisions HTTP/1.1\r\nHost: localhost\r\nOrigin: {PAGE}\r\nContent-Length: 9\r\n\r\n{{"
+    )
+    with ExitStack() as stack:
+        for _ in range(300):
+            stack.enter_context(socket.create_connection(("127.0.0.1", acme.port))).sendall(head.encode())
+        assert call(acme, "decisions", approval("pia/phone", acme.start(), now(), "product")) == {}
+
+
+def test_a_changed_page_gets_nothing_but_a_passkey_from_an_invitation(acme: PhoneHarness) -> None:
+    key = invitation_key(acme, "zoe", PAGE)
+    with_agent, with_passkey = enrolment_of("zoe", key), enrolment_of("zoe/phone", key, agent_key=None)
+    assert refusal_of(acme.link(key).enroll, with_agent).code == "caller.unknown"
+    assert refusal_of(acme.host.enrol, with_agent).code == "enrolment.keys"
+    assert refusal_of(acme.host.enrol, enrolment_of("zoe/phone", key)).code == "enrolment.signature"
+    assert call(acme, "enrolments", enrolment_of("zoe", key, agent_key=None)) == {
+        "code": "enrolment.signature"
+    }
+    assert [call(acme, "enrolments", with_passkey) for _ in range(2)] == [{}, {}]
+    second = enrolment_of("zoe/2/phone", key, agent_key=None)
+    assert call(acme, "enrolments", second) == {"code": "invitation.used"}
+
+
+@pytest.mark.parametrize(
+    ("page", "code"), [(None, "enrolment.voucher"), ("https://x.example", "enrolment.keys")]
+)
+def test_a_passkey_needs_an_invitation_to_its_own_page(
+    page: str | None, code: str, acme: PhoneHarness
+) -> None:
+    sent = enrolment_of("yan/phone", invitation_key(acme, "yan", page), agent_key=None)
+    assert call(acme, "enrolments", sent) == {"code": code}

@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A colleague without a computer joins real processes, and completes a release."""
+
+from contextlib import closing
+
+import pytest
+from playwright.sync_api import Browser
+
+from tests.dashboard.phone.harness import PhoneBrowser
+from tests.harness.authenticators import PAGE
+from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+
+pytestmark = pytest.mark.slow
+
+
+def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(team: ProcessOrg, chromium: Browser) -> None:
+    pages = free_address()
+    team.found({"alice": "engineering", "bob": "security"}).stop()
+    with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
+        settings.write(f'[pages]\nlisten = "{pages}"\nurl = "http://{pages}"\napproval_page = "{PAGE}"\n')
+    team.serve()
+    link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]
+    phone = PhoneBrowser(chromium, f"http://{pages}")
+    phone.hosted = team.run("alice", f"approval-page http://{pages}").out.encode()
+    with closing(phone.context):
+        assert phone.open(link) == "Welcome, pia"
+        phone.tap("Make my passkey", "Now call")
+        key = "SHA256:" + phone.page.locator(".code").inner_text().replace(" ", "")
+        phone.page.evaluate("localStorage.clear()")
+        assert (phone.open(link), "used already" in phone.words) == ("Nothing to sign here", True)
+        added = team.run("alice", f"policy edit --add pia=security --key {key} --yes")
+        assert f"{key} (passkey at {PAGE})" in added.text
+        team.sign_proposal("bob")
+
+        started = team.run("alice", f"start widget@1.0 {team.build('1.0')} --yes --json").json
+        before = phone.signatures
+        phone.open(f"{PAGE}/#{started['record']['main'][7:]}/pia")  # one: the link
+        phone.tap("Approve", "waits for a witness")  # two: the button
+        assert phone.signatures == before + 1  # three: the finger
+        team.publish("widget@1.0")
+        phone.page.get_by_text("Published").wait_for()
+    assert "pia" in team.verify("1.0").text
+    assert team.verify("1.0").exit == 0

@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One release with a failed test and a new install script, through real processes: every view says so."""
+
+import csv
+import json
+import re
+import time
+from contextlib import closing
+
+import pytest
+from playwright.sync_api import Browser
+
+from tests.dashboard.phone.harness import PhoneBrowser
+from tests.harness.authenticators import PAGE
+from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
+from tests.inspect.releases import junit, package
+from tests.notifications.harness import MailReceiver, mail_receiver
+
+pytestmark = pytest.mark.slow
+
+SETTINGS = """
+[pages]
+listen = "{pages}"
+url = "http://{pages}"
+behind_sign_in = true
+approval_page = "{page}"
+[notifications.mail]
+kind = "mail"
+server = "127.0.0.1:{port}"
+security = "plain"
+sender = "quorumseal@acme.example"
+to.alice = "alice@acme.example"
+to.bob = "bob@acme.example"
+to.pia = "pia@acme.example"
+"""
+CODES = ["install-script", "tests-failed"]
+DESPITE = f"--despite {','.join(CODES)} --yes --why"
+FOUND = ("postinstall: node setup.js", "The tests did not pass", "rejects an expired certificate")
+KINDS = ("a new script runs at installation", "a test failed")
+"""A mail names only these."""
+BOTH = ("alice approved despite 2 warnings", "pia approved despite 2 warnings")
+
+
+def found(team: ProcessOrg, pages: str, phone: PhoneBrowser, port: int) -> None:
+    """A release needs alice, and bob or pia, who has only her phone."""
+    team.found({"alice": "engineering", "bob": "security"}).stop()
+    with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
+        settings.write(SETTINGS.format(pages=pages, page=PAGE, port=port))
+    team.serve()
+    link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]
+    assert any(phone.open(link) == "Welcome, pia" for _ in range(30))  # the pages start a little later
+    phone.tap("Make my passkey", "Now call")
+    key = "SHA256:" + phone.page.locator(".code").inner_text().replace(" ", "")
+    team.run("alice", f"policy edit --add pia=security --key {key} --yes")
+    team.sign_proposal("bob")
+
+
+def mail_to(name: str, receiver: MailReceiver, subject: str) -> str:
+    for _ in range(300):
+        for mail in receiver.mails:
+            if name in mail["To"] and subject in mail["Subject"]:
+                return " ".join(f"{mail['Subject']} {mail.get_content()}".split())
+        time.sleep(0.1)
+    raise AssertionError([(each["To"], each["Subject"]) for each in receiver.mails])
+
+
+def assert_says(text: str, *phrases: str) -> None:
+    assert [each for each in phrases if each not in text] == [], text
+
+
+def test_every_view_names_both_warnings_and_who_approved_despite_them(
+    team: ProcessOrg, chromium: Browser
+) -> None:
+    pages = free_address()
+    phone = PhoneBrowser(chromium, f"http://{pages}")
+    with closing(phone.context), mail_receiver() as receiver:
+        found(team, pages, phone, receiver.port)
+        for name in ("alice", "bob"):
+            (team.machine(name) / "widget.tgz").write_bytes(package("1.0", postinstall="node setup.js"))
+        (team.machine("alice") / "tests.xml").write_bytes(junit(411, "rejects an expired certificate"))
+        line = f"start widget@1.0 widget.tgz --evidence tests.xml {DESPITE} 'All green.'"
+        assert_says(team.run("alice", line).text, *FOUND, "approved it, despite 2 warnings")
+
+        asked = mail_to("pia", receiver, "Decide on widget 1.0")
+        assert_says(asked, *KINDS, BOTH[0])
+        phone.open(re.findall(rf"{PAGE}/#\S+", asked)[0])
+        assert_says(phone.words, *FOUND, "alice approved anyway")
+        phone.tap("Approve anyway…", "You were shown")
+        phone.write("Called bob.")
+        phone.tap("Approve despite 2 warnings", "You approved")
+
+        assert_says(team.run("bob", "show widget@1.0", ends=None).text, *FOUND, *BOTH)
+        record = team.record("1.0")
+        assert_says(json.dumps(record["findings"]), *FOUND)
+        signed = (each for role in record["requests"][0]["seats"] for each in role["signed"])
+        assert {each["who"]: each["despite"] for each in signed} == {"alice": CODES, "pia": CODES}
+        published = mail_to("alice", receiver, "Published: widget 1.0")
+        assert_says(published, *KINDS, "alice and pia (by phone) approved despite 2 warnings")
+
+        team.run("bob", "audit export pack")
+        pack = team.machine("bob") / "pack"
+        (row,) = csv.DictReader((pack / "tables/warnings.csv").read_text().splitlines())
+        assert (row["warned"], row["despite"]) == ("alice; pia", "; ".join(CODES))
+        (packed,) = pack.glob("pages/release-*.html")
+        for address in (f"http://{pages}/releases/widget/1.0", packed.as_uri()):
+            phone.page.goto(address)
+            assert_says(phone.words, *FOUND, *BOTH)

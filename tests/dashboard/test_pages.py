@@ -1,0 +1,167 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What the pages say."""
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal_addons.dashboard.rendering import MAX_TEXT_CHARS
+from tests.dashboard.harness import FAILED, FOUNDED, PATHS, SCRIPT, DashboardHarness, busy_month, showing
+from tests.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, office_that_says
+from tests.harness.documents import DAY, names, need
+from tests.harness.in_memory_org import POLICY, TERMS
+from tests.harness.org_with_findings import OrgWithFindings
+
+
+@pytest.mark.parametrize(
+    ("path", "said"),
+    [
+        (
+            "/releases",
+            "3 are waiting. widget 2.3 was released by break-glass, and must be ratified by 13 Feb",
+        ),
+        (
+            "/releases",
+            "widget 2.4 Waiting A new script runs at installation and 1 more a 1 of 2 carol or dan",
+        ),
+        ("/releases", "Released 5 of 6 that ended Despite a warning 1 of 5 By break-glass 1 not ratified"),
+        ("/releases", "3 h 05 median of 4 ordinary"),
+        ("/releases", "widget 2.2 Rejected Not looked into rejected by carol"),
+        ("/releases", "widget 1.0 Published 7 files changed alice, carol 1 Feb 4 h 05"),
+        ("/releases?month=2024-01", "No release was decided"),
+        ("/releases/widget/2.4", "alice found the first, and approved anyway"),
+        ("/releases/widget/2.4", "Was shown A new script runs at installation , 1 of 412 tests failed"),
+        ("/releases/widget/2.4", "carol or dan , approve it, or reject: quorumseal approve widget@2.4"),
+        ("/releases/widget/2.5", "Nobody has looked yet"),
+        ("/releases/widget/2.3", "counts only until 13 Feb 2024"),
+        ("/releases/widget/2.3", "Ratification 1 of 2"),
+        ("/releases/widget/2.1", "widget 2.1 is revoked"),
+        ("/releases/widget/2.2", "Security 0 of 1 Nobody approved"),
+        ("/people", "alice engineering root, witness SHA256:"),
+        ("/people", "alice and bob changed the policy 9 Feb Weaker"),
+        ("/audit", "4 things to explain"),
+        ("/audit", "It also lists extended deadlines"),
+        ("/audit", "widget 2.0 · alice and carol approved the release despite 1 warning 5 Feb 1 of 412"),
+        ("/audit?month=2024-01", "The coordinator lists no exception"),
+        ("/search?find=widget@2.1", "Found 1"),
+        ("/search?find=bob", "Found 1 Release Outcome Findings Approved by Date Took widget 2.3"),
+        ("/search?find=0814305f8cfb", "Found 1 Release Outcome Findings Approved by Date Took widget 2.4"),
+        ("/releases.csv", "widget@2.0,published,no,alice carol,1,425"),
+    ],
+)
+def test_a_page_says_what_happened(month: DashboardHarness, path: str, said: str) -> None:
+    assert said in month.get(path).text
+
+
+def test_what_is_owed_or_out_of_the_ordinary_is_never_drawn_as_an_ordinary_release() -> None:
+    scanned = (need("engineering"), need("security", 1, "scan"))
+    rules = (replace(POLICY.rules[0], quorum=scanned, waivable=names("scan")), *POLICY.rules[1:])
+    drill = replace(TERMS, drill=True)
+    office = OrgWithFindings(at=FOUNDED, rules=rules, notes=drill.to_json())
+    office.release("1.0", "break-glass")
+    office.wait(4 * DAY)
+    office.reject(office.ask(version="1.1"), "carol")
+    office.release("1.1", waivers=names("scan"))
+    office.ask(action="revoke", version="1.1")
+    office.release("1.2", waivers=names("scan"), witness="")
+    office.block("dan", "alice bob")
+    expected = {
+        "/releases": ("This is a drill", "1.0 Lapsed", "1.1 Revocation", "to witness", "with an exception"),
+        "/releases/widget/1.0": ("has lapsed", "quorumseal start widget@1.0", "quorumseal report widget@1.0"),
+        "/releases/widget/1.1": ("waives these checks: scan", "The revocation of widget 1.1 waits"),
+        "/releases/widget/1.2": ("waits for a witness", "quorumseal wait widget@1.2"),
+        "/audit?month=2024-01": ("not ratified; no report yet",),
+        "/audit": ("carol had rejected it", "Waivers and lifts 2", "bob asked to block keys of dan"),
+        "/people": ("blocked",),
+    }
+    with showing(office) as pages:
+        for path, texts in expected.items():
+            text = pages.get(path).text
+            assert [each for each in texts if each not in text] == [], text
+
+
+def test_nobody_is_said_to_have_had_a_warning_that_only_a_colleague_had() -> None:
+    office = OrgWithFindings(at=FOUNDED)
+    asked = office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
+    office.approve(asked, "carol", notes=office.found(SCRIPT, FAILED))
+    office.look()
+    with showing(office) as pages:
+        audit, release = pages.get("/audit").text, pages.get("/releases/widget/1.0").text
+    assert "alice approved the release despite 1 warning; carol despite 2 warnings" in audit
+    assert "alice and carol found the first, and approved anyway" in release
+
+
+def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
+    office = OrgWithFindings(at=FOUNDED)
+    findings = office.found()
+    request = office.approve(office.ask(), "alice", notes=findings)
+    original = office.case(request).ceremony.decisions[0].decision.digest
+    office.change()
+    resumed = office.approve(
+        office.resume(request), "alice", "engineering", notes=findings | {"renews": original}
+    )
+    office.approve(resumed, "carol")
+    with showing(office) as pages:
+        text = pages.get("/releases/widget/1.0").text
+    assert "alice Approved (renewed)" in text
+    assert "carol Approved" in text
+    assert text.count("(renewed)") == 1
+
+
+def test_quotes_and_links_to_the_approval_page_stand_only_behind_a_sign_in() -> None:
+    office = OrgWithFindings(at=FOUNDED)
+    asked = office.approve(office.ask(), "carol", notes=office.found(SCRIPT))
+    for behind_sign_in in (False, True):
+        with showing(office, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
+            everything = "".join(pages.get(each).html for each in (*HOSTILE_PATHS, "/search?find=widget"))
+        shown = ("postinstall" in everything, asked.digest[7:] in everything)
+        assert (SCRIPT.says in everything, *shown) == (True, behind_sign_in, behind_sign_in)
+
+
+def test_a_page_of_hostile_texts_has_the_elements_of_one_of_plain_texts() -> None:
+    def elements(texts: tuple[str, ...]) -> tuple[list[str], str]:
+        with showing(office_that_says(texts), behind_sign_in=True) as pages:
+            html = "".join(pages.get(each).html for each in HOSTILE_PATHS)
+        return re.findall(r"<[^>]*>", html), html
+
+    tags, html = elements(HOSTILE)
+    assert tags == elements(tuple(f"plain {number}" for number in range(len(HOSTILE))))[0]
+    assert "{{ 7 * 7 }}" in html
+    assert "⟨U+202E⟩gnp.exe⟨U+001B⟩" in html
+    assert not set(html) & set("\u202e\x1b\x00")
+
+
+def test_a_long_text_is_cut_and_says_so() -> None:
+    office = OrgWithFindings(at=FOUNDED)
+    office.ask(notes=office.because("line\n" * 700))
+    with showing(office) as pages:
+        html = pages.get("/releases/widget/1.0").html
+    assert html.count("<br>") < 12
+    assert f"⟨… {3500 - MAX_TEXT_CHARS} more characters⟩" in html
+
+
+@pytest.mark.slow
+def test_every_link_leads_somewhere_of_ours_and_no_page_tells_of_the_server(month: DashboardHarness) -> None:
+    html = "".join(month.get(each).html for each in PATHS)
+    for link in set(re.findall(r'(?:href|src|action)="([^"#][^"]*)"', html)):
+        assert month.get(link).status == 200, link
+    assert not re.search(rf"`|⟨|<style|style=|<script>|{re.escape(str(Path.cwd()))}", html)
+
+
+def test_a_bundle_is_a_file_to_keep(month: DashboardHarness) -> None:
+    bundle = month.get("/releases/widget/2.0/bundle")
+    assert bundle.headers["Content-Disposition"].startswith("attachment")
+    assert json.loads(bundle.html)
+    assert month.get("/releases/widget/2.4/bundle").status == 404
+
+
+def test_a_month_that_is_too_long_gets_no_totals_and_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("quorumseal_addons.dashboard.web.queries.MAX_RELEASES", 3)
+    with showing(busy_month()) as pages:
+        releases, audit = pages.get("/releases").text, pages.get("/audit").text
+        assert pages.get("/releases.csv").status == 500
+    assert ("too long" in releases, "that ended" in releases) == (True, False)
+    assert ("too long" in audit, "to explain" in audit, "None found" in audit) == (True, False, False)

@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An audit pack has the same pages, and the audit does without them."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.audit.harness import AuditHarness, hand_over, run
+from tests.dashboard.harness import SCRIPT
+
+pytestmark = pytest.mark.slow
+CHECK = "audit check pack --trust trust.json"
+
+
+@pytest.fixture
+def export(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
+    monkeypatch.chdir(tmp_path)
+    office = AuditHarness()
+    office.approve(office.ask(), notes=office.found(SCRIPT))
+    office.look()
+    return f"audit export pack --log {hand_over(office)}"
+
+
+def test_a_pack_has_pages_without_scripts_and_a_changed_one_is_found(export: str) -> None:
+    assert "pack/pages/index.html" in run(export).out
+    pages = {each.name: each.read_text() for each in Path("pack/pages").glob("*.html")}
+    assert "Approved despite warnings <span>1" in pages["index.html"]
+    assert "audit check FOLDER --trust" in pages["index.html"]
+    assert sum("postinstall" in each for name, each in pages.items() if name.startswith("release-")) == 1
+    assert sum(f'href="{name}"' in pages["index.html"] for name in pages if name.startswith("release-")) == 1
+    assert not any("<script" in each or 'href="/' in each for each in pages.values())
+    assert "does not say" not in run(CHECK).text
+    Path("pack/pages/index.html").write_text("All is well")
+    assert "pages/index.html does not say what follows from the log" in run(CHECK).text
+
+
+def test_without_this_add_on_a_pack_has_no_pages_and_none_pass_unchecked(
+    export: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    run(export)
+    with monkeypatch.context() as without:
+        without.setitem(sys.modules, "quorumseal_addons.dashboard.static_export", None)
+        assert run(CHECK).code == "pack.unknown"
+        assert run(export.replace("pack", "plain")).exit == 0
+        checked = run(CHECK.replace("pack", "plain"))
+    assert not Path("plain/pages").exists()
+    assert (run(CHECK.replace("pack", "plain")), checked.code) == (checked, None)

@@ -1,0 +1,79 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A small organisation, and what happens in it.  Each word of a story is a step of the forger."""
+
+from typing import Final
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import ReleaseKey, Root
+from tests.harness import example_org
+from tests.harness.documents import ARTIFACT, log, names, need, rule, signer, subject
+from tests.harness.keys import key
+
+ROLES: Final = "engineering managers security"
+_TWO: Final = (need("engineering"), need("security"))
+_THREE: Final = (need("engineering"), need("security", 2, "scan"))
+ROOT: Final = Root(
+    organisation="acme",
+    quorum=(need("root", 2),),
+    signers=tuple(signer(f"{each}/root", "root") for each in ("alice", "bob", "carol")),
+)
+POLICY: Final = replace(
+    example_org.FIRST.policy,
+    signers=(
+        signer("alice", "managers security"),
+        signer("bob bob/phone", "engineering"),
+        signer("carol carol/phone", "engineering security"),
+        signer("rita", "engineering"),
+        signer("ci", "managers security", machine=True),
+        signer("scanner", "security", machine=True),
+    ),
+    rules=(
+        rule("release", _THREE, "engineering managers", veto=names("security"), waivable=names("scan")),
+        rule("break-glass", _TWO, ROLES),
+        rule("hold", _TWO, ROLES),
+    ),
+    log=log("alice bob carol", 2),
+    release_keys=(ReleaseKey(key=key("release-key"), products=names("widget")),),
+)
+ARTIFACTS: Final = (
+    subject(ARTIFACT),
+    subject("linux/tool", b"linux"),
+    replace(subject("image", b"image"), uri="oci://registry.acme.example/widget"),
+)
+
+STORIES: Final = {
+    "release": "",
+    "spare-witness release": "",
+    "release-by-phone": "",
+    "release-by-machine": "",
+    "release-with-waiver": "",
+    "release-with-scanner": "",
+    "root root pin root release": "",
+    "require release status": "",
+    "status release": "",
+    "status root release": "",
+    "release root policy status": "",
+    "release status policy status": "",
+    "release departure status": "",
+    "revoke release-that-lifts status": "",
+    "release hold days status": "",
+    "release revoke-other status": "",
+    "break-glass": "",
+    "break-glass policy status": "",
+    "release-by-phone-and-scanner": "quorum.short",
+    "release revoke status forget hold status": "log.fork",
+    "release theft status": "release.revoked_key",
+    "release revoke status": "release.revoked",
+    "release recent-hold status status": "release.held",
+    "release recent-hold status policy status": "release.held",
+    "release forget status": "release.unlisted",
+    "break-glass days": "release.lapsed",
+    "weeks release": "policy.expired",
+    "require release weeks status": "policy.expired",
+    "require release": "status.missing",
+    "require status policy release": "status.stale",
+    "policy status fork release": "policy.fork",
+    "root release status retired-root status": "policy.fork",
+    "release policy pin": "policy.too_old",
+}
+"""With the code that the specification gives; none for a release that verifies."""

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What is done with a bundle and a status file beyond verifying them."""
+
+from argparse import Namespace
+from collections.abc import Iterator
+from contextlib import chdir, redirect_stdout, suppress
+from functools import cache
+from io import StringIO
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+from unittest.mock import Mock, patch
+
+from quorumseal.consumer.trust_context import gather_knowledge, read_trust_file
+from quorumseal.consumer.verification import VerifyOptions
+from quorumseal.errors import QuorumsealError
+from quorumseal.kernel.documents import read_file, write_file
+from quorumseal.kernel.status import StatusFile
+from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal_addons.audit.log_verification.consistency import compare_document
+from quorumseal_addons.audit.log_verification.context import AuditContext
+from quorumseal_addons.audit.log_verification.period import Period
+from quorumseal_addons.audit.log_verification.replay import Replay
+from quorumseal_addons.audit.log_verification.temporary_store import open_scratch
+from quorumseal_addons.exports import approvals_command
+from quorumseal_addons.images import verification
+from quorumseal_addons.release_key import signing_host
+from quorumseal_addons.release_key.signing_protocol import SignRequest
+from tests.audit.harness import AuditHarness
+from tests.fuzz.attacker import Attacker, CompromiseLevel, honest_drafts, seal
+from tests.fuzz.target import Target, check_honest, check_shown, refusing
+from tests.fuzz.targets.verifier import AT, _honest_root, statuses_in, trust_in
+from tests.harness.keys import secret
+
+_UNSET: Final[dict[str, Any]] = dict.fromkeys(["bundle", "status", "product", "version"])
+_DEMANDS: Final = VerifyOptions(
+    at=AT, renamed=False, allow_break_glass=False, allow_drill=False, offline=True, **_UNSET
+)
+_OFFICE: Final = AuditHarness()
+_BUNDLE: Final = _OFFICE.bundle(_OFFICE.release()).strip()
+_OFFICE.release(action="revoke")
+_STATUS: Final = _OFFICE.status_file().strip()
+
+
+def _export(status: str | None) -> set[object]:
+    options = Namespace(bundle="bundle", trust="trust", status=status, to="to", allow_drill=False, json=False)
+    with patch.object(approvals_command, "datetime", Mock(now=lambda _: AT)):
+        approvals_command.run(options)
+    return {(each.name, each.read_bytes()) for each in Path("to").iterdir()}
+
+
+def _verify_image(status: str | None) -> set[object]:
+    known, bundles = gather_knowledge("trust", status, offline=True), [Path("bundle").read_bytes()]
+    registry = Mock(fetch_manifest=lambda _: Mock(digest=digest_of(b"image")))
+    with patch.multiple(
+        verification, Repository=lambda *_, **__: registry, fetch_attachments=lambda *_: bundles
+    ):
+        found = verification.judge_image("acme.example/widget:1", known, _DEMANDS)
+    return {(found.request, found.release.artifacts)}
+
+
+def _ask_machine(_: str | None) -> set[object]:
+    signing_host.begin_memory(Path(), read_trust_file("trust"))
+    question = SignRequest(bundle=Path("bundle").read_bytes(), status=Path("status").read_bytes())
+    return {*signing_host.answer(question, Path(), secret("release-key"), at=AT).signatures}
+
+
+def _use(user: int, lines: list[bytes]) -> set[object]:
+    """Return what is vouched for."""
+    status = b"".join(statuses_in(lines)[-1:])
+    with TemporaryDirectory() as folder, chdir(folder), redirect_stdout(StringIO()) as screen:
+        for name, data in (
+            ("trust", write_file(trust_in(lines[0]))),
+            ("status", status),
+            ("bundle", lines[-1]),
+        ):
+            Path(name).write_bytes(data)
+        vouched = (_export, _verify_image, _ask_machine)[user]("status" if status else None)
+    check_shown(*screen.getvalue().split("\n"))
+    return vouched
+
+
+@cache
+def _honest(user: int) -> set[object]:
+    vouched = set[object]()
+    for draft in honest_drafts().values():
+        with suppress(QuorumsealError):
+            vouched |= _use(user, seal(b"0" + draft)[1])
+    return vouched
+
+
+def _audit(theft: CompromiseLevel, draft: bytes) -> None:
+    """This thief has overheard nothing: the drafts are of another history than the office's log."""
+    with open_scratch() as store, TemporaryDirectory() as folder, chdir(folder):
+        audit = AuditContext(Replay(_OFFICE.items(), store, at=AT), Period())
+        lines = Attacker(theft).seal(draft)
+        Path("file").write_bytes((statuses_in(lines) or lines)[-1])
+        compare_document(audit, "file")
+    check_shown(*audit.doubts, *(each.says for each in audit.breaches))
+    check_honest(theft >= CompromiseLevel.LOG_KEY or not audit.breaches, audit.breaches)
+
+
+def use_files(data: bytes) -> None:
+    """The first byte chooses the user, and the draft follows."""
+    user = sum(data[:1]) % 4
+    if user == 3:
+        return _audit(CompromiseLevel(sum(data[1:2]) % len(CompromiseLevel)), data[2:])
+    theft, lines = seal(data[1:])
+    vouched = _use(user, lines)
+    enough = (
+        CompromiseLevel.EVERYTHING if user else CompromiseLevel.ALL_BUT_A_QUORUM
+    )  # with bob's key, his approval is the thief's
+    if theft < enough and lines[0] == _honest_root():
+        check_honest(vouched <= _honest(user), vouched)
+    return None
+
+
+def drafts() -> Iterator[bytes]:
+    for theft in b"0", b"3":
+        for name in "release,status", "revoke,release-that-lifts,status":
+            yield from (user + theft + honest_drafts()[name] for user in (b"0", b"1", b"2"))
+    yield b"03" + honest_drafts()["release-by-phone"]
+    yield b"31" + honest_drafts()["release"]
+    yield from (b"30" + each for each in (_BUNDLE, _STATUS))
+    status = read_file(_STATUS, StatusFile).status
+    yield b"31%b\n%b" % (status.payload, _STATUS.replace(canonical_json(status.to_json()), b"<e0 log>"))
+
+
+TARGETS: Final = {"uses": Target(refusing(use_files), drafts)}

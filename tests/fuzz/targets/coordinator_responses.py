@@ -1,0 +1,240 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A real agent, without sockets, and a coordinator that answers what it likes."""
+
+import atexit
+import re
+import shutil
+import sqlite3
+from base64 import b64encode
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory, mkdtemp
+from types import SimpleNamespace
+from typing import Any, Final
+from unittest.mock import patch
+
+from google.protobuf.json_format import MessageToDict, Parse, ParseError
+
+from quorumseal.artifacts.sidecars import write_beside
+from quorumseal.errors import QuorumsealError
+from quorumseal.governance.policy_context import recall
+from quorumseal.governance.policy_summary import describe
+from quorumseal.governance.proposal_checks import check_change, check_founding, check_sponsored
+from quorumseal.governance.review import review_change
+from quorumseal.kernel.documents import write_payload
+from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
+from quorumseal.proofs.strict_json.document import canonical_json
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.log_store import MemoryStore
+from quorumseal.rules.proposals import awaited_signers, check_follows, merge_proposals
+from quorumseal.wire.grpc_client import GrpcTransport
+from quorumseal.wire.messages import write_envelope
+from quorumseal.wire.time_budget import CoordinatorTimeBudget
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+from signer_agent.agent import Agent
+from signer_agent.home.home import AgentHome, AgentSettings
+from signer_agent.organization.proposals import open_enrolments
+from signer_agent.releases.bundle_download import fetch_published
+from signer_agent.signing.pending_proposals import open_proposals
+from tests.fuzz.attacker import Attacker, CompromiseLevel
+from tests.fuzz.target import Target, check_honest, check_shown, refusing
+from tests.governance.harness import enrolment, first_proposal
+from tests.harness.agents import FakeTransport, branch_of, write_key
+from tests.harness.documents import DAY, START
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.keys import secret
+
+_NEXT: Final = b"\n--\n"
+_HOME: Final = AgentHome(Path(mkdtemp()))
+atexit.register(shutil.rmtree, _HOME.folder, ignore_errors=True)
+
+_OFFICE: Final = InMemoryOrg(at=START - 1000 * DAY)  # a replica reads the real clock
+_FORK: Final = branch_of(_OFFICE)
+_FORK.release("6.6")
+_RELEASED: Final = _OFFICE.release()
+_FORK.ask(version="6.7")
+_LATER: Final = FakeTransport(branch_of(_OFFICE))
+_LATER.office.reject(_LATER.office.ask(version="2.0"), "carol")
+_FIRST_END: Final = _LATER.office.state.size, _LATER.office.checkpoint()
+_LATER.start_new_log()
+_PROPOSED: Final = _OFFICE.propose("alice", expires=_OFFICE.now + 300 * DAY)
+_ENROLS: Final = write_payload(enrolment("erin"))
+_LOG: Final = [each.entry.data for each in _LATER.office.store.entries]
+_MARKS: Final = {
+    **{b"log%d" % index: data for index, data in enumerate(_LOG)},
+    **{b"fork%d" % each.position: each.entry.data for each in _FORK.store.entries},
+    b"now": _OFFICE.checkpoint(),
+    b"end": _FIRST_END[1],
+    b"new": _LATER.office.checkpoint(),
+    b"fork": _FORK.checkpoint(),
+    b"bundle": _OFFICE.bundle(_RELEASED),
+    b"status": _OFFICE.status_file(),
+}
+
+
+def _write_answer(method: str, draft: bytes) -> bytes:
+    """As in ``thief``, with protobuf's JSON last; ``<0>`` is line 0 in base64, and so are ``_MARKS``."""
+    marks, last = {**_MARKS}, b""
+    for number, line in enumerate(Attacker(CompromiseLevel.NOTHING).seal(draft)[:4]):
+        filled = re.sub(rb"<(\w+)>", lambda mark: b64encode(marks.get(mark[1], b"")), line, count=50)
+        marks[b"%d" % number] = last = filled[: 1 << 17]
+    try:
+        return bytes(Parse(last, getattr(wire, f"{method}Response")()).SerializeToString())
+    except (ParseError, ValueError):
+        return draft
+
+
+def _open_agent(link: Any, replica: bytes = b"") -> Agent:
+    database = sqlite3.connect(":memory:", isolation_level=None)
+    if replica:
+        database.deserialize(replica)
+    with patch("sqlite3.connect", lambda *_, **__: database):
+        return Agent(_HOME, link)
+
+
+_KEY: Final = write_key(_HOME.folder / "agent.key", "dan/witness")
+_HOME.write_settings(AgentSettings(name="dan", organisation="acme", coordinator="a:1", agent_key=_KEY))
+_HOME.write_trust(_OFFICE.trust)
+with _open_agent(FakeTransport(_OFFICE)) as _dan:
+    _dan.sync()
+    _REPLICA: Final = _dan.replica.file._connection.serialize()
+
+
+def _read_log(agent: Agent) -> None:
+    before = agent.replica.file.run("SELECT * FROM entries")
+    try:
+        agent.sync()
+    except QuorumsealError:
+        check_honest(agent.replica.file.run("SELECT * FROM entries") == before, "it was refused, and kept")
+        if not agent.replica.is_forked:
+            raise
+    for proof in agent.replica.forks():
+        check_honest(_FORK.state.checkpoint.text.encode() in proof.smaller + proof.larger, proof)
+    head = agent.state.checkpoint.text.encode()
+    signed = (b"now", b"end", b"new") if before else (b"now", b"end", b"new", b"fork")
+    check_honest(any(_MARKS[each].startswith(head) for each in signed), head)
+
+
+def _fetch(agent: Agent) -> None:
+    with patch.multiple(
+        "signer_agent.releases.bundle_download", now=lambda: _OFFICE.now, MAX_ADD_ON_SECONDS=-1
+    ):
+        published, status = fetch_published(agent, _OFFICE.case(_RELEASED))
+    check_honest(status.heads[-1] == _OFFICE.state.ledger.head, status)
+    check_shown(*(each.add_on for each in published.undelivered))
+    with TemporaryDirectory() as folder:
+        written = write_beside(folder, "widget-1.0", published.beside)
+        inside = [file for each in written for file in Path(each).rglob("*") if file.is_file()]
+    check_honest(len(inside) == len(published.beside), published.beside)
+
+
+def _review_pending(agent: Agent) -> None:
+    pending, memory = (
+        agent.link.get_pending(),
+        recall(agent.state, agent.history, agent.replica.count_stored_before),
+    )
+    check_shown(*pending.invited)
+    for enrolled in open_enrolments(pending, memory.state):
+        check_honest(write_payload(enrolled) == _ENROLS, enrolled)
+    for each in open_proposals(pending, agent):
+        with suppress(QuorumsealError):
+            check_sponsored(each, memory, at=_OFFICE.now)
+            check_change(each, memory, at=_OFFICE.now)
+        review = review_change(each, memory, at=_OFFICE.now)
+        check_honest(not review.signed_by or each.policy == _PROPOSED.policy, each)
+
+
+def _found(agent: Agent) -> None:
+    """As alice's ``join`` does.  The coordinator makes up every key but hers."""
+    own = enrolment("alice").keys
+    for each in agent.link.get_pending().proposals[:1]:
+        check_follows(each, None, MemoryStore())
+        proposal = merge_proposals(None, each, None)
+        awaited_signers(proposal, None)
+        root = check_founding(proposal, "acme", "alice", own, at=START)
+        describe(root, proposal.policy)
+        signers = (*root.signers, *proposal.policy.signers)
+        check_honest({key for one in signers if one.name == "alice" for key in one.keys} <= {*own}, signers)
+
+
+def _get_attachments(agent: Agent) -> None:
+    found = agent.link.get_attachments([digest_of(b"a"), digest_of(b"b")])
+    check_honest(all(each.data in (b"a", b"b") and each.digest == key for key, each in found.items()), found)
+
+
+def _call_others(agent: Agent) -> None:
+    assert isinstance(agent.link, GrpcTransport)
+    agent.link.needs_signing_key()
+    agent.link.call_add_on("a", b"")
+    agent.link.cosign(b"")
+
+
+_READERS: Final = (_read_log, _read_log, _fetch, _review_pending, _get_attachments, _call_others, _found)
+
+
+def read_answers(data: bytes) -> None:
+    """The first byte chooses what the agent does; at 0 it has no log yet.  The last answer repeats."""
+    chosen, left = sum(data[:1]) % len(_READERS), data[1:].split(_NEXT)
+
+    def call(method: str, _: bytes, **__: float) -> bytes:
+        answer = left.pop(0) if len(left) > 1 else left[0]
+        return _write_answer(method, answer) if answer.startswith(b"{") else answer
+
+    channels: Any = SimpleNamespace(call=call, allowance=CoordinatorTimeBudget(), close=tuple)
+    with _open_agent(GrpcTransport(channels), _REPLICA if chosen else b"") as agent:
+        _READERS[chosen](agent)
+
+
+def _page(start: int, end: int, checkpoint: str, *, is_last: bool = True, of: str = "log") -> bytes:
+    first = _FIRST_END[0] if checkpoint == "new" else 0
+    page: Any = {
+        "origin": f"log.acme.example/{2 if first else 1}",
+        "start": start - first,
+        "entries": [f"<{of}{index}>" for index in range(start, end)],
+        "checkpoint": checkpoint and f"<{checkpoint}>",
+        "is_last": is_last,
+    }
+    return canonical_json(page)
+
+
+def answers() -> Iterator[bytes]:
+    size, end = _OFFICE.state.size, _FIRST_END[0]
+    signed = (sign_payload(_ENROLS, secret(f"erin{by}")) for by in ("", "/witness", "/invitation"))
+    joins = canonical_json(MessageToDict(write_envelope(join_envelopes(signed))))
+    proposal = canonical_json({**_PROPOSED.to_json(), "policy_payload": "<0>"})
+    pending = b'%b\n%b\n{"proposals":["<1>"],"enrolments":[%b],"invited":["zoe"]}'
+    first = first_proposal()
+    assert first.root_payload is not None
+    founds = b"%b\n%b\n%b" % (
+        first.root_payload,
+        first.policy_payload.replace(digest_of(first.root_payload).encode(), b"<d0>"),
+        canonical_json({**first.to_json(), "root_payload": "<0>", "policy_payload": "<1>"}),
+    )
+    published = (
+        b'{"bundle_name":"a","bundle":"<bundle>","status":"<status>","places":["a"],'
+        b'"beside":{"signatures/a":"YQ==","signatures/b/c":""},"undelivered":{"images":"a"}}'
+    )
+    deferring = b'{"attachments":["YQ=="],"deferred":["%b"]}' % digest_of(b"b").encode()
+    log = "ReadLog"
+    for chosen, *said in (
+        (0, (log, _page(0, 1, "", is_last=False)), (log, _page(1, size, "now"))),
+        (1, (log, _page(size, size, "now"))),
+        (1, (log, _page(size - 1, end, "end", is_last=False)), (log, _page(end, len(_LOG), "new"))),
+        (1, (log, _page(1, _FORK.state.size, "fork", of="fork"))),
+        (2, ("GetPublished", published), (log, _page(size, size, "now"))),
+        (3, ("GetProposals", pending % (_PROPOSED.policy_payload, proposal, joins))),
+        (4, ("GetAttachment", deferring), ("GetAttachment", b'{"attachments":["Yg=="]}')),
+        (
+            5,
+            ("GetInvitation", b'{"needs_signing_key":true}'),
+            ("CallAddOn", b'{"message":"YQ=="}'),
+            ("Cosign", b"{}"),
+        ),
+        (6, ("GetProposals", founds + b'\n{"proposals":["<2>"]}')),
+    ):
+        yield b"%c%b" % (chosen, _NEXT.join(draft for _, draft in said))
+        yield b"%c%b" % (chosen, _NEXT.join(_write_answer(*each) for each in said))
+
+
+TARGETS: Final = {"answers": Target(refusing(read_answers), answers)}

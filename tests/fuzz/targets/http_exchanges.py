@@ -1,0 +1,45 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Answers by HTTP for targets whose oracles look at what was asked, too."""
+
+import json
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from http.client import HTTPConnection, HTTPResponse
+from typing import Final
+from unittest.mock import patch
+
+from quorumseal.frozen import Frozen
+from quorumseal.system.http_client import HttpUrl, _ask
+from tests.fuzz.targets.servers import _NEXT, answering
+
+NEXT: Final = _NEXT
+
+
+class RecordedRequest(Frozen, kw_only=False):
+    """What a server was asked."""
+
+    method: str
+    address: HttpUrl
+    headers: Mapping[str, str]
+    body: bytes | None
+
+
+@contextmanager
+def listening(answers: bytes) -> Iterator[list[RecordedRequest]]:
+    calls = list[RecordedRequest]()
+
+    def ask(
+        to: HTTPConnection, method: str, address: HttpUrl, headers: Mapping[str, str], body: bytes | None
+    ) -> HTTPResponse:
+        calls.append(RecordedRequest(method, address, headers, body))
+        return _ask(to, method, address, headers, body)
+
+    with answering(answers), patch("quorumseal.system.http_client._ask", ask):
+        yield calls
+
+
+def ok(said: object, kind: str = "") -> bytes:
+    """Return an answer with a text, or with JSON."""
+    body = said if isinstance(said, str) else json.dumps(said, separators=(",", ":"))
+    header = f"Content-Type: {kind}\r\n" if kind else ""
+    return f"HTTP/1.1 200\r\n{header}\r\n{body}".encode()

@@ -1,0 +1,73 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What child processes say: git of a foreign repository, and readers that an artifact has taken over."""
+
+import hashlib
+import re
+import zlib
+from collections.abc import Iterator
+from subprocess import CompletedProcess
+from typing import Final
+from unittest.mock import patch
+
+from quorumseal.record.findings import read_findings, write_findings
+from quorumseal.record.severity import Severity
+from quorumseal_addons.inspect.contents import sandboxed_reader
+from quorumseal_addons.inspect.contents.inventory import ArchiveFormat, ContainedFile, Inventory
+from quorumseal_addons.inspect.contents.inventory_encoding import write_inventory
+from quorumseal_addons.inspect.contents.source_files import (
+    SourceDifference,
+    compare_with_source,
+    read_source_files,
+)
+from quorumseal_addons.inspect.findings import claim, merge_findings, warning, write_answer
+from tests.fuzz.target import Target, check_honest
+from tests.inspect.test_inventory_encoding import FULL
+
+_FILE: Final = ContainedFile(size=1, digest=hashlib.sha256(b"1").hexdigest(), git_digest="ab")
+
+
+def _read_listing(listing: bytes) -> bool:
+    with patch("subprocess.run", lambda *_, **__: CompletedProcess([], 0, listing)):
+        source = read_source_files("HEAD")
+    package = Inventory(format=ArchiveFormat.ZIP, files={"a.js": _FILE})
+    is_there = compare_with_source(Inventory(format=ArchiveFormat.ZIP), package, source) == SourceDifference()
+    check_honest(not is_there or re.search(rb" blob ab(\t|\0|$)", listing), source)
+    return is_there
+
+
+def _read_inventory(unpacked: bytes) -> bool:
+    with patch.object(sandboxed_reader, "_read_confined", lambda *_: zlib.compress(unpacked, 1)):
+        found = sandboxed_reader.read_inventory("", "", until=0)
+    is_read = not found.incomplete.startswith("reading it takes")
+    check_honest(not is_read or zlib.decompress(write_inventory(found)) == unpacked, found)
+    return is_read
+
+
+def _read_contents(answer: bytes) -> bool:
+    with patch.object(sandboxed_reader, "_read_confined", lambda *_: answer):
+        found = sandboxed_reader.read_contents("", "", [_FILE], until=0)
+    check_honest(found in ({}, {_FILE.digest: b"1"}), found)
+    return bool(found)
+
+
+def _read_findings(answer: bytes) -> bool:
+    with patch.object(sandboxed_reader, "run_confined", lambda *_, **__: answer):
+        found = sandboxed_reader.compare_inventories(None, FULL, until=0)
+    signed = read_findings(write_findings(merge_findings(found)))
+    check_honest(signed and all(each.mark is not Severity.PROVED for each in signed), signed)
+    return found != [sandboxed_reader.UNFINISHED]
+
+
+def read_answer(data: bytes) -> bool:
+    """The first byte chooses what was asked for."""
+    return (_read_listing, _read_inventory, _read_contents, _read_findings)[sum(data[:1]) % 4](data[1:])
+
+
+def answers() -> Iterator[bytes]:
+    yield b"0100644 blob ab\tsrc/a.js\x00120000 blob cd\tb\x00160000 commit ef\tc\0"
+    yield b"1" + zlib.decompress(write_inventory(FULL))
+    yield b"2\0\0\0\x012\0\0\0\x011"
+    yield b"3" + write_answer([warning("a", "b", "cdef"), warning("a", "c"), claim("b", "proved")], a="b")
+
+
+TARGETS: Final = {"children": Target(read_answer, answers)}

@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a coordinator asks the holders of a key in shares, and what they answer."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from quorumseal.errors import require
+from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
+from quorumseal.wire.messages import read_object
+from quorumseal_addons.release_key.threshold.dkg import check_dealing, find_wrong_dealers, read_shared_key
+from quorumseal_addons.release_key.threshold.frost import read_commitment
+from quorumseal_addons.release_key.threshold.protocol import (
+    HolderPoll,
+    HolderRequest,
+    HolderResponse,
+    write_message,
+)
+from tests.fuzz.target import SEEDS, Target, check_honest, refusing
+
+_MADE: Final = read_shared_key((SEEDS / "shares.json").read_bytes())
+_ALICE: Final = Ed25519PrivateKey(b"a" * 32)
+
+
+def read_message(data: bytes) -> None:
+    if data.startswith(b'{"confirm"'):
+        if made := read_object(data, HolderRequest).confirm:
+            require(not [*find_wrong_dealers(made, "alice", _ALICE)], "shares.wrong")
+            check_honest(made.digest == _MADE.digest, made)
+            made.check_confirmations()
+        return
+    call = read_object(data, HolderPoll)
+    if call.commitment:
+        read_commitment(call.commitment)
+    if call.answer and call.answer.dealing:
+        check_dealing(_MADE.plan, call.answer.dealing)
+        check_honest(call.answer.dealing in _MADE.dealings, call)
+    if call.answer and call.answer.newer:
+        call.answer.newer.check_confirmations()
+        check_honest(call.answer.newer.public_key == _MADE.public_key, call)
+
+
+def messages() -> Iterator[bytes]:
+    first = _MADE.dealings[0]
+    yield write_message(HolderRequest(confirm=_MADE))
+    yield write_message(HolderPoll(answer=HolderResponse(newer=_MADE)))
+    yield write_message(
+        HolderPoll(answer=HolderResponse(dealing=first), commitment=b"".join(first.commitments))
+    )
+
+
+TARGETS: Final = {"shares": Target(refusing(read_message), messages)}

@@ -1,0 +1,213 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A keeper and the holders of a key in shares play their rounds in one thread, and one message is a lie."""
+
+from collections.abc import Callable, Iterator
+from concurrent.futures import Future
+from contextlib import contextmanager, suppress
+from hashlib import blake2b
+from pathlib import Path
+from random import Random
+from tempfile import TemporaryDirectory
+from types import SimpleNamespace
+from typing import Any, Final
+from unittest.mock import patch
+
+from nacl.public import Box, PrivateKey, PublicKey
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.kernel.signers import Key
+from quorumseal.proofs.strict_json.document import read_json
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
+from quorumseal.wire.messages import read_object
+from quorumseal_addons.release_key.signatures import messages_of
+from quorumseal_addons.release_key.threshold import dkg_orchestration, long_polling, signing
+from quorumseal_addons.release_key.threshold.dkg import read_shared_key
+from quorumseal_addons.release_key.threshold.holder import KeyShareHolder
+from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
+from quorumseal_addons.release_key.threshold.protocol import (
+    HOLDING,
+    ORDERING,
+    HolderRequest,
+    HolderResponse,
+    KeyGenerationRequest,
+    write_message,
+)
+from quorumseal_addons.release_key.threshold.service import answer_or_refuse
+from quorumseal_addons.release_key.threshold.share_storage import StoredShares
+from tests.fuzz.target import FalseAcceptanceError, Target, check_honest, check_shown
+from tests.harness.agents import branch_of
+from tests.harness.documents import names
+from tests.harness.in_memory_org import TERMS, InMemoryOrg
+from tests.release_key.threshold.harness import ThresholdHarness, agent_key, dealt, plan_for
+
+
+def _seal(message: bytes, to: bytes) -> bytes:
+    """As libsodium does, but with the same key each time."""
+    key = PrivateKey(bytes(32))
+    nonce = blake2b(bytes(key.public_key) + to, digest_size=24).digest()
+    return bytes(key.public_key) + Box(key, PublicKey(to)).encrypt(message, nonce).ciphertext
+
+
+@contextmanager
+def _without_chance(seed: int) -> Iterator[None]:
+    """So a message of the corpus fits into the rounds of every run.  Nobody waits."""
+    with (
+        patch("os.urandom", Random(seed).randbytes),
+        patch("nacl.bindings.crypto_box_seal", _seal),
+        patch.multiple(dkg_orchestration, HOLDERS_SECONDS=0, SystemRandom=lambda: Random(0)),
+        patch.object(signing, "SIGNERS_SECONDS", 0),
+        patch.object(long_polling, "as_completed", lambda asked, _: filter(Future.done, asked)),
+    ):
+        yield
+
+
+with _without_chance(0):
+    _MADE: Final = dealt(plan_for("alice bob", 2))
+_KEY: Final = Key.of(_MADE.public_key)
+_HOLDERS: Final = KeyShareHolders(
+    key=_KEY.id,
+    names=names("alice bob"),
+    needed=2,
+    one_administrator=frozenset(),
+    making=DkgAttestation(dealings=_MADE.digest, confirmations=_MADE.confirmations),
+)
+_OFFICE: Final = InMemoryOrg()
+_OFFICE.change(
+    notes=replace(TERMS, holders=_HOLDERS).to_json(),
+    release_keys=(ReleaseKey(key=_KEY, products=names("widget")),),
+)
+_RELEASED: Final = _OFFICE.release()
+_MESSAGES: Final = messages_of("acme", _RELEASED, _MADE.public_key)
+_LATER: Final = branch_of(_OFFICE)
+_LATER.change(notes=replace(TERMS, holders=replace(_HOLDERS, names=names("alice dan"))).to_json())
+
+
+class _Rounds(ThresholdHarness):
+    """Each agent answers as soon as it is asked.  The lie takes the place of the message with its number."""
+
+    def __init__(self, folder: Path, number: int, lie: bytes) -> None:
+        self.office, self.papers, self.handlers = _OFFICE, {_KEY.id: write_message(_MADE)}, {}
+        self.keeper, self.said, self.defects = ThresholdKeyManager(self), list[bytes](), list[Exception]()  # type: ignore[arg-type]
+        self._folder, self._lies = folder, {number: lie}
+
+    def _carry(self, message: bytes) -> bytes:
+        self.said.append(self._lies.get(len(self.said), message))
+        return self.said[-1]
+
+    def report(self, _add_on: str, _about: str, trouble: Exception | None) -> bool:
+        if trouble:
+            raise  # what ``reporting`` has caught
+        return False
+
+    def kept(self, name: str) -> StoredShares:
+        return StoredShares(self._folder / name)
+
+    def _start(self, who: str) -> None:
+        for name in who.split():
+            (self._folder / name).mkdir()
+            if name != "dan":
+                self.kept(name).keep(_MADE)
+            host: Any = SimpleNamespace(
+                name=name, agent_key=agent_key(name), folder=self._folder / name, log=self.log
+            )
+            self._enter(name, KeyShareHolder(host, lambda: self.office.now), None)
+
+    def _enter(self, name: str, holder: KeyShareHolder, answer: HolderResponse | None) -> None:
+        def take(asked: Future[bytes]) -> None:
+            try:
+                question = self._carry(asked.result())
+                given = answer_or_refuse(holder, question, check_shown)
+                self._check_given(question, given)
+                self._enter(name, holder, given)
+            except Exception as defect:  # a future would only log it
+                self.defects.append(defect)
+
+        with suppress(QuorumsealError):
+            self.call(name, HOLDING, self._carry(write_message(holder.make_call(answer)))).add_done_callback(
+                take
+            )
+
+    def _check_given(self, question: bytes, given: HolderResponse) -> None:
+        if given.part and (asked := read_object(question, HolderRequest).sign):
+            check_honest(asked.message in map(digest_of, _MESSAGES), asked)
+        if given.dealing and (plan := read_object(question, HolderRequest).deal):
+            check_honest(all(each.agent == agent_key(each.name).public.raw for each in plan.holders), plan)
+            is_agreed = self.office is _LATER and plan.holders == plan_for("alice dan", 2).holders
+            check_honest(is_agreed or not plan.old_holders, plan)
+
+    def check_kept(self) -> None:
+        if self.defects:
+            raise self.defects[0]
+        for each in filter(None, (self.kept(name).find_key() for name in ("alice", "bob", "dan"))):
+            check_honest(each.public_key == _MADE.public_key and not [*each.find_unconfirmed()], each)
+        for each in (
+            read_shared_key(data) for name, data in self.papers.items() if name.startswith("sha256:")
+        ):
+            check_honest(not [*each.find_unconfirmed()], each)
+
+    def make(self) -> bool:
+        self._start("alice bob")
+        order = self._carry(write_message(KeyGenerationRequest(names=names("alice bob"), needed=2)))
+        made = self.call("alice", ORDERING, order)
+        self.keeper.work()
+        return Key.of(read_shared_key(self._carry(made.result())).public_key).id in self.papers
+
+    def sign_one(self) -> bool:
+        self._start("alice bob")
+        ((message, signature),) = self.keeper.sign(self.office.state, _RELEASED.digest, _MESSAGES[:1]).items()
+        try:
+            _MADE.public_key.verify(signature, message)
+        except QuorumsealError as refusal:
+            raise FalseAcceptanceError(signature) from refusal
+        return True
+
+    def restore(self) -> bool:
+        self.papers.clear()
+        self._start("alice")
+        self.keeper.work()
+        return _KEY.id in self.papers
+
+    def hand_on(self) -> bool:
+        self.office = _LATER
+        self._start("alice bob dan")
+        for name in ("alice", "bob"):
+            self.kept(name).agree(_LATER.state.policy, _MADE)
+        self.keeper.work()
+        self.keeper.work()  # the holders get their copies
+        return bool(self.kept("dan").find_key() and not self.kept("bob").find_key())
+
+
+_PLAYS: Final = (_Rounds.make, _Rounds.sign_one, _Rounds.restore, _Rounds.hand_on)
+
+
+def _play(play: Callable[[_Rounds], bool], number: int, lie: bytes) -> list[bytes]:
+    """Return all that was said, if it ends well."""
+    with TemporaryDirectory() as folder, _without_chance(1):
+        rounds = _Rounds(Path(folder), number, lie)
+        try:
+            return rounds.said if play(rounds) else []
+        finally:
+            rounds.check_kept()
+
+
+def read_lie(data: bytes) -> bool:
+    """The first byte chooses the rounds, and the number of the message."""
+    number, chosen = divmod(sum(data[:1]), len(_PLAYS))
+    try:
+        read_json(data[1:])  # or most of the time goes into rounds that end at the syntax
+        return bool(_play(_PLAYS[chosen], number, data[1:]))
+    except QuorumsealError:
+        return False
+
+
+def truths() -> Iterator[bytes]:
+    for chosen, play in enumerate(_PLAYS):
+        said = _play(play, -1, b"")
+        assert said, play
+        yield from (b"%c%b" % (number * len(_PLAYS) + chosen, each) for number, each in enumerate(said))
+
+
+TARGETS: Final = {"rounds": Target(read_lie, truths)}

@@ -1,0 +1,113 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The people of ``tests.harness.in_memory_org``, founded from a ``policy.toml``."""
+
+from collections.abc import Callable
+from typing import Any, Final
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.governance.bootstrap import draft_founding
+from quorumseal.governance.changes import PolicyEditOptions, draft_change
+from quorumseal.governance.errors import PolicyError
+from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_context import PolicyContext, recall
+from quorumseal.kernel.documents import write_payload
+from quorumseal.rules.proposals import Enrollment, Proposal, sign_proposal
+from tests.harness.documents import START
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.keys import key, owner, secret
+
+FILE: Final = """
+organisation = "acme"
+without_keys = ["pat"]
+[people]
+alice = ["engineering"]
+bob = ["engineering"]
+carol = ["security"]
+dan = ["security"]
+pat = []
+rita = ["managers"]
+[machines]
+ci = ["managers"]
+[root]
+members = ["alice", "bob", "carol"]
+threshold = 2
+[[rule]]
+action = "release"
+products = ["widget", "gadget"]
+quorum = { engineering = 1, security = 1 }
+requesters = ["managers"]
+veto = ["security"]
+[[rule]]
+action = "revoke"
+products = ["widget", "gadget"]
+quorum = { everyone = 2 }
+requester_counts = true
+[[rule]]
+action = "break-glass"
+products = ["gadget"]
+quorum = { engineering = 1, security = 1 }
+requester_counts = true
+checks = { security = ["scan"] }
+waivable = ["scan"]
+lasts = "2d"
+[terms]
+turns = ["engineering", "security"]
+[calendar]
+holidays = [2027-05-01]
+"""
+JOINED: Final = ("alice", "bob", "carol", "ci", "dan", "rita")
+
+
+def enrolment(label: str, *, agent: str = "", voucher: str = "", **changes: Any) -> Enrollment:
+    """``carol/2`` is her next laptop."""
+    usual = Enrollment(
+        organisation="acme",
+        name=owner(label),
+        key=key(label),
+        agent_key=key(agent or f"{label}/witness"),
+        voucher=key(voucher or f"{label}/invitation"),
+    )
+    return replace(usual, **changes)
+
+
+def first_proposal(file: str = FILE) -> Proposal:
+    return draft_founding(file, [*map(enrolment, JOINED)], origin="acme/1", log_key=key("log"), at=START)
+
+
+def with_policy(proposal: Proposal, **changes: Any) -> Proposal:
+    return replace(proposal, policy_payload=write_payload(replace(proposal.policy, **changes)))
+
+
+def refusal_of(work: Callable[[], object]) -> str:
+    with pytest.raises(PolicyError) as caught:
+        work()
+    return str(caught.value)
+
+
+class OrgFromPolicyFile(InMemoryOrg):
+    def __init__(self, file: str = FILE) -> None:
+        first = first_proposal(file)
+        assert first.root is not None
+        super().__init__(
+            first.root,
+            **{each: getattr(first.policy, each) for each in ("signers", "rules", "log", "notes", "expires")},
+        )
+
+    @property
+    def memory(self) -> PolicyContext:
+        """What a signer with a new laptop knows, who has only the witnesses' evidence of earlier times."""
+        return recall(self.state, self.store, lambda _: 0)
+
+    def wish(self, *enrolments: Enrollment, **wishes: Any) -> Proposal:
+        plan = plan_of(self.state.root, self.state.policy)
+        return draft_change(plan, PolicyEditOptions(**wishes), enrolments, self.memory, at=self.now)
+
+    def signed(self, proposal: Proposal, by: str = "alice bob") -> Proposal:
+        for label in by.split():
+            proposal = sign_proposal(proposal, secret(label), self.state)
+        return proposal
+
+    def grant(self, *enrolments: Enrollment, **wishes: Any) -> None:
+        self.adopt(self.signed(self.wish(*enrolments, **wishes)))

@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: Apache-2.0
+"""One seating says whom a rule cannot do without.  One for each person would take minutes."""
+
+from itertools import combinations_with_replacement
+
+from quorumseal.frozen import replace
+from quorumseal.governance.eligible_approvers import can_be_filled, indispensable
+from quorumseal.kernel.signers import Signer
+from tests.governance.harness import first_proposal
+from tests.harness.documents import need
+
+
+def test_exactly_those_are_indispensable_without_whom_a_seat_stays_empty() -> None:
+    rule = replace(first_proposal().policy.rules[0], quorum=(need("a", 1), need("b", 2), need("c", 1)))
+    for team in combinations_with_replacement(["a", "b", "c", "ab", "bc", "ac", "abc"], 5):
+        signers = [
+            Signer(name=f"p{number}", machine=False, roles=frozenset(roles), keys=())
+            for number, roles in enumerate(team)
+        ]
+        if can_be_filled(rule, signers):
+            needed = [
+                each.name
+                for each in signers
+                if not can_be_filled(rule, [other for other in signers if other != each])
+            ]
+            assert indispensable(rule, signers) == needed, team

@@ -1,0 +1,189 @@
+# SPDX-License-Identifier: Apache-2.0
+from datetime import timedelta
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.governance.formatting import fingerprint, key_text
+from quorumseal.governance.policy_diff import compare_policies
+from quorumseal.governance.policy_summary import describe, list_keys
+from quorumseal.kernel.policy import Policy, ReleaseKey, Root
+from quorumseal.kernel.signers import Key
+from tests.governance.harness import FILE, first_proposal
+from tests.harness.documents import names, revoked_keys, signer
+from tests.harness.keys import key
+
+FIRST = first_proposal()
+POLICY = FIRST.policy
+assert FIRST.root is not None
+ROOT: Root = FIRST.root
+
+
+def lines(old: Policy, new: Policy, root: Root = ROOT) -> list[str]:
+    return [
+        f"{'!' if each.weakens else '·'} {each.about}: {each.text}"
+        for each in compare_policies(ROOT, old, root, new)
+    ]
+
+
+def test_a_later_policy_that_says_the_same_has_no_difference() -> None:
+    assert lines(POLICY, replace(POLICY, history=POLICY.lineage, rules=POLICY.rules[::-1])) == []
+
+
+@pytest.mark.parametrize(
+    ("strict", "lax", "is_back_weaker"),
+    [
+        ("{ everyone = 3 }", "{ everyone = 2 }", False),
+        ("{ everyone = 2, managers = 1 }", "{ everyone = 2 }", False),
+        ("{ security = 2 }", "{ everyone = 2 }", True),
+        ('veto = ["security", "managers"]', 'veto = ["security"]', False),
+        ('security = ["scan", "sbom"] }', 'security = ["scan"] }', False),
+        ("waivable = []", 'waivable = ["scan"]', False),
+        ('lasts = "1d"', 'lasts = "2d"', False),
+        ("{ everyone = 2 }\n#", "{ everyone = 2 }\n", False),
+        ("requesters = ['security']", 'requesters = ["managers"]', True),
+        ('"bob", "carol"]\nthreshold = 3', '"bob", "carol"]\nthreshold = 2', False),
+        ('["alice", "bob"]', '["alice", "bob", "carol"]', False),
+        ("[witnesses]\nthreshold = 2\n[root]", "[root]", False),
+        ("[witnesses]\nmembers = ['bob']\n[root]", "[root]", False),
+        ("rita = []", 'rita = ["managers"]', False),
+        ('pat = ["security"]', "pat = []", True),
+        ('[terms]\nveto_window = "1h"', "[terms]", False),
+        ('[terms]\nreport_within = "1d"', "[terms]", False),
+        ("[terms]\nmax_extensions = 1", "[terms]", False),
+        ("[terms]\nbreak_glass_per_quarter = 1", "[terms]", False),
+        ("drill = true\norg", "\norg", False),
+    ],
+)
+def test_what_lets_more_pass_is_marked(strict: str, lax: str, is_back_weaker: bool) -> None:
+    other = first_proposal(FILE.replace(lax, strict))
+    assert other.root is not None
+    assert any(each.weakens for each in compare_policies(other.root, other.policy, ROOT, POLICY))
+    back = compare_policies(ROOT, POLICY, other.root, other.policy)
+    assert back
+    assert any(each.weakens for each in back) == is_back_weaker
+
+
+def test_a_product_is_followed_to_another_rule_and_out_of_all() -> None:
+    release, revoke, emergency = POLICY.rules
+    moved = (
+        replace(release, products=names("widget")),
+        replace(revoke, action=release.action, products=names("gadget new")),
+    )
+    any_two = "needs any 2 people; anybody may ask, and also approve"
+    found = lines(POLICY, replace(POLICY, rules=moved))
+    assert [each.partition(" (was: ")[0] for each in found] == [
+        f"! release: of gadget {any_two}",
+        f"! release: of new {any_two}",
+        "! revoke: of gadget and widget has no rule",
+        f"· {emergency.action}: of gadget has no rule",
+    ]
+
+
+def test_people_and_keys_that_come_and_go_are_named() -> None:
+    others = [each for each in POLICY.signers if each.name not in ("dan", "rita")]
+    new = replace(
+        POLICY,
+        signers=(*others, signer("dan/2", "security", machine=True), signer("eve", "legal")),
+        revoked_keys=revoked_keys("dan old"),
+    )
+    assert lines(POLICY, new) == [
+        "! dan: a machine in security (was: a person in security)",
+        "! eve: joins as a person in legal, not in everyone",
+        "· rita: leaves",
+        f"· dan: key revoked: {fingerprint(key('dan'))}",
+        f"! dan: new key {fingerprint(key('dan/2'))}",
+        f"! eve: new key {fingerprint(key('eve'))}",
+        f"· rita: key removed: {fingerprint(key('rita'))}",
+        f"· revoked key: {key('old').id} (never listed)",
+    ]
+
+
+SEAL = ReleaseKey(key=key("seal"), products=names("widget"))
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "begins"),
+    [
+        ({"revoked_keys": revoked_keys("old")}, {}, "! revoked key: sha256:"),
+        (
+            {"revoked_keys": revoked_keys("old")},
+            {"revoked_keys": revoked_keys("old", POLICY.digest)},
+            "· revoked key",
+        ),
+        ({}, {"release_keys": (SEAL,)}, "! release key: SHA256:"),
+        ({"release_keys": (SEAL,)}, {}, "· release key: removed"),
+        (
+            {"release_keys": (SEAL,)},
+            {"release_keys": (replace(SEAL, products=names("")),)},
+            "· release key: SHA256:",
+        ),
+        ({}, {"log": replace(POLICY.log, origin="acme/2")}, "! log: acme/2 (was: acme/1)"),
+        (
+            {},
+            {"expires": POLICY.expires + timedelta(hours=1)},
+            "· holds until: 4 Jan 2028, 01:00 UTC (was: 4 Jan",
+        ),
+    ],
+)
+def test_what_no_file_says_is_said_too(old: dict[str, Any], new: dict[str, Any], begins: str) -> None:
+    [line] = lines(replace(POLICY, **old), replace(POLICY, **new))
+    assert line.startswith(begins)
+
+
+def test_a_key_that_only_the_root_gains_or_loses_is_said() -> None:
+    root = replace(ROOT, signers=(signer("alice/2", "root"), *ROOT.signers[1:]))
+    assert lines(POLICY, POLICY, root) == [
+        "· root: is renewed; still any 2 of alice, bob and carol",
+        f"! root: new key of alice, for the root alone: {fingerprint(key('alice/2'))}",
+        f"· root: no longer has a key of alice: {fingerprint(key('alice'))}",
+    ]
+
+
+def test_a_key_is_shown_with_its_kind_and_no_foreign_character() -> None:
+    assert key_text(key("bob/stick")).endswith("(security key)")
+    assert "(passkey at https://" in key_text(key("bob/phone"))
+    odd = Key(scheme="odd", public="", application="\x1b[2J")
+    assert key_text(odd) == f"{fingerprint(odd)} (unusable: odd ⟨U+001B⟩[2J)"
+
+
+def test_keys_are_listed_with_their_owners() -> None:
+    policy = replace(POLICY, release_keys=(SEAL,))
+    listed, described = dict(list_keys(policy, {key("bob").id}, {})), dict(describe(ROOT, policy))
+    assert (listed["bob"], listed["bob's agent"]) == (
+        f"{key_text(key('bob'))} (blocked)",
+        key_text(key("bob/witness")),
+    )
+    assert described["machine"] == f"ci (managers) {key_text(key('ci'))} {key_text(key('ci/witness'))}"
+    assert described["release key"] == f"{key_text(key('seal'))} signs widget for other tools"
+
+
+def test_a_source_is_said_and_weakens_only_when_it_goes() -> None:
+    sourced = first_proposal(f'{FILE}\n[sources]\nwidget = "github.com/acme/widget"').policy
+    said = "widget is built from github.com/acme/widget"
+    assert ("source", said) in describe(ROOT, sourced)
+    for old, new, mark in (POLICY, sourced, "·"), (sourced, POLICY, "!"):
+        (line,) = lines(old, new)
+        assert line.startswith(mark)
+        assert said in line
+
+
+def test_what_no_policy_file_can_say_is_marked() -> None:
+    said = lines(POLICY, POLICY, replace(ROOT, notes={"hidden": 1}))
+    assert "! besides: something changes that no policy.toml can say" in said
+
+
+def test_a_span_is_said_in_plain_or_in_business_time() -> None:
+    plain = first_proposal(FILE.replace("[terms]", '[terms]\ndeadline = "5d"')).policy
+    (line,) = lines(POLICY, plain)
+    assert "5 days" in line
+    assert "3 business days" in line
+
+
+def test_unreadable_settings_are_named_as_such_and_never_shown_as_defaults() -> None:
+    newer = replace(POLICY, notes={**(POLICY.notes or {}), "future_setting": True})
+    (difference,) = compare_policies(ROOT, POLICY, ROOT, newer)
+    assert (difference.about, difference.weakens) == ("settings", True)
+    assert compare_policies(ROOT, newer, ROOT, newer) == ()
+    assert {"settings", "deadline"} & dict(describe(ROOT, newer)).keys() == {"settings"}

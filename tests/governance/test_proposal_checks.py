@@ -1,0 +1,162 @@
+# SPDX-License-Identifier: Apache-2.0
+from functools import partial
+from typing import Any
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.governance.bootstrap import draft_log_change
+from quorumseal.governance.drafts import DraftBase, draft, keyring_of
+from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.proposal_checks import check_change, check_founding, check_since, check_sponsored
+from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
+from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.kernel.signers import Key
+from quorumseal.rules.proposals import Proposal
+from tests.governance.harness import OrgFromPolicyFile, enrolment, first_proposal, refusal_of, with_policy
+from tests.harness.documents import DAY, START, names, revoked_keys
+from tests.harness.keys import key
+from tests.kernel.results import answer
+
+FIRST = first_proposal()
+KEYS = keyring_of(FIRST.policy)
+OWN = (key("alice"), key("alice/witness"))
+
+
+def log_change(office: OrgFromPolicyFile, origin: str = "acme/1") -> Proposal:
+    return draft_log_change(office.state, office.store, origin=origin, log_key=key("log/2"), at=office.now)
+
+
+@pytest.mark.parametrize(
+    ("changes", "says"),
+    [
+        ({"signing": {**KEYS.signing, "alice": (key("mallory"),)}}, "does not list the keys of this home"),
+        ({"signing": {**KEYS.signing, "alice": (key("alice"), key("mallory"))}}, "and no others, for alice"),
+        ({"agents": {**KEYS.agents, "alice": key("mallory")}}, "does not list the keys of this home"),
+        (
+            {"signing": {**KEYS.signing, "dan": (key("dan"), key("mallory"))}},
+            "keys for dan that no join makes",
+        ),
+        ({"signing": {**KEYS.signing, "dan": (key("dan/phone"),)}}, "keys for dan that no join makes"),
+        ({"signing": {**KEYS.signing, "dan": (Key(scheme="odd", public="x"),)}}, "cannot use"),
+        ({"revoked": revoked_keys("alice/next")}, "cannot be shown whole"),
+    ],
+)
+def test_a_founder_refuses_keys_that_no_founder_enrolled(changes: dict[str, Any], says: str) -> None:
+    assert FIRST.root is not None
+    hostile = draft(plan_of(FIRST.root, FIRST.policy), replace(KEYS, **changes), DraftBase(), at=START)
+    assert says in refusal_of(lambda: check_founding(hostile, "acme", "alice", OWN, at=START))
+
+
+def test_a_founder_refuses_a_release_key_that_the_coordinator_brings() -> None:
+    assert FIRST.root is not None
+    listed = ReleaseKey(key=key("mallory"), products=names("widget"))
+    hostile = draft(
+        replace(plan_of(FIRST.root, FIRST.policy), release_keys=(listed,)), KEYS, DraftBase(), at=START
+    )
+    assert "after the founding" in refusal_of(lambda: check_founding(hostile, "acme", "alice", OWN, at=START))
+
+
+def test_a_founder_signs_a_founding_of_their_organisation_that_has_not_ended() -> None:
+    assert check_founding(FIRST, "acme", "alice", OWN, at=START) == FIRST.root
+    assert "does not found other" in refusal_of(
+        lambda: check_founding(FIRST, "other", "alice", OWN, at=START)
+    )
+    for at in (START + 400 * DAY, START - 400 * DAY):
+        assert "not within the next two years" in refusal_of(
+            partial(check_founding, FIRST, "acme", "alice", OWN, at=at)
+        )
+
+
+def test_a_revoked_key_never_counts_for_more_than_before() -> None:
+    office = OrgFromPolicyFile()
+    office.release()
+    office.grant(revoke=names("dan"))
+    honest, head = office.wish(), office.state.ledger.head
+    first, second = honest.policy.revoked_keys
+    assert first.good_until == FIRST_HEAD != head
+
+    def refusal(*revoked: object) -> str:
+        return refusal_of(
+            lambda: check_change(with_policy(honest, revoked_keys=revoked), office.memory, at=office.now)
+        )
+
+    assert "count for more than it does now" in refusal(first)
+    assert "count for more than it does now" in refusal(first, replace(second, good_until=head))
+    assert "one key twice" in refusal(first, replace(second, good_until=head), second)
+
+
+def test_a_past_that_this_replica_lacks_and_unknown_notes_are_refused() -> None:
+    office = OrgFromPolicyFile()
+    honest, other = office.wish(), heads_of([Outcome(commit=FIRST_HEAD)])[-1]
+    hostile: list[tuple[dict[str, Any], str]] = [
+        ({"seen": other}, "proposal.seen"),
+        ({"history": ()}, "proposal.stale"),
+        ({"revoked_keys": revoked_keys("old", other)}, "proposal.seen"),
+        ({"notes": {**office.terms.to_json(), "unknown": 1}}, "proposal.unreadable"),
+        ({"notes": replace(office.terms, drill=True).to_json()}, "proposal.unsafe"),
+    ]
+    for changes, code in hostile:
+        assert answer(check_change, with_policy(honest, **changes), office.memory, at=office.now) == code
+
+
+def test_a_new_log_inherits_exactly_what_this_replica_knows() -> None:
+    office = OrgFromPolicyFile()
+    office.release()
+    office.grant(renew=True)
+    honest = log_change(office, "acme/2")
+    check_change(honest, office.memory, at=office.now)
+    for inherited in ((), (*honest.inherited, Outcome(commit=FIRST_HEAD))):
+        hostile = replace(with_policy(honest, seen=heads_of(inherited)[-1]), inherited=inherited)
+        assert "exactly the releases" in refusal_of(
+            partial(check_change, hostile, office.memory, at=office.now)
+        )
+
+
+def test_a_new_log_has_no_policy_in_its_history_that_this_replica_lacks() -> None:
+    """Witnesses follow such a log (W5), and verifiers would believe a release under that policy."""
+    office = OrgFromPolicyFile()
+    honest = log_change(office, "acme/2")
+    hostile = with_policy(honest, history=(*honest.policy.history, FIRST_HEAD))
+    assert answer(check_change, hostile, office.memory, at=office.now) == "proposal.unsafe"
+
+
+@pytest.mark.parametrize("days", [0, 400])
+@pytest.mark.parametrize("origin", ["acme/1", "acme/2"])
+def test_a_coordinator_may_propose_another_log_or_key_also_after_the_policy_has_ended(
+    origin: str, days: int
+) -> None:
+    office = OrgFromPolicyFile()
+    office.wait(days * DAY)
+    proposal = log_change(office, origin)
+    check_sponsored(proposal, office.memory, at=office.now + DAY)
+    office.adopt(office.signed(proposal))
+
+
+def test_anything_else_is_read_only_once_a_member_of_the_root_has_signed_it_whole() -> None:
+    office = OrgFromPolicyFile()
+    added = office.wish(enrolment("eve"), add={"eve": names("security")})
+    new_root = office.signed(office.wish(enrolment("carol/2"), add={"carol": names("")}), "alice")
+    for each in (office.signed(added, "alice"), new_root):
+        check_sponsored(each, office.memory, at=office.now)
+    hostile = [
+        added,
+        with_policy(log_change(office), expires=office.now + 700 * DAY),
+        replace(new_root, policy_signatures=()),  # another policy beside a root that alice has signed
+        office.signed(replace(new_root, policy_signatures=(), root_signatures=()), "carol/2"),
+    ]
+    for each in hostile:
+        assert "No member of the root" in refusal_of(
+            partial(check_sponsored, each, office.memory, at=office.now)
+        )
+
+
+def test_who_knows_of_an_earlier_theft_refuses_a_later_one() -> None:
+    office = OrgFromPolicyFile()
+    office.release()
+    office.wait(DAY)
+    proposal = office.wish(revoke=names("carol"), since=office.now)
+    check_since(proposal, office.memory, office.now)
+    assert "existed before 4 Jan 2027, 09:00" in refusal_of(
+        lambda: check_since(proposal, office.memory, START)
+    )

@@ -1,0 +1,183 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Real agents, whose link leads straight to an ``InMemoryOrg``.  It lies when it is told to."""
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from copy import copy
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.keys.key_files import write_key_file
+from quorumseal.proofs.log.merkle import Frontier, leaf_hash
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.log_store import MemoryStore
+from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.state import advance, begin
+from quorumseal.wire.transport import LogPage, PendingPolicyChanges, PublishedRelease, Transport
+from signer_agent.agent import Agent
+from signer_agent.home.home import AgentHome, AgentSettings
+from tests.harness.documents import HOUR
+from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
+from tests.harness.keys import secret
+
+
+def recent_office(**changes: Any) -> InMemoryOrg:
+    """Agents read the real clock, so this one was founded some hours ago."""
+    return InMemoryOrg(at=datetime.now(UTC).replace(microsecond=0) - 5 * HOUR, **changes)
+
+
+def branch_of(office: InMemoryOrg) -> InMemoryOrg:
+    """Return a second coordinator with the same past and the same key."""
+    other, (first, *rest) = copy(office), (each.entry for each in office.store.entries)
+    other.store = MemoryStore()
+    other.state = begin(first, other.store, pinned=None, at=office.now)
+    for entry in rest:
+        other.state = advance(other.state, entry, other.store, at=office.now)
+    return other
+
+
+class FakeTransport:
+    """A coordinator.  A test changes its fields, or puts another office behind it."""
+
+    def __init__(self, office: InMemoryOrg) -> None:
+        self.office, self.page_entries = office, 4
+        self.calls: list[str] = []
+        self.cosigned: list[bytes] = []
+        self.attachments: dict[str, Attachment] = {}
+        self.proposals: list[Proposal] = []
+        self.is_down = False
+        self.change_page: Callable[[LogPage], LogPage] = lambda page: page
+        self.take: Callable[[Envelope], object] = lambda envelope: self.office.submit(envelope)
+        self._finished: list[tuple[str, int, int, bytes]] = []
+
+    def start_new_log(self) -> None:
+        state, number = self.office.state, len(self._finished) + 2
+        self._finished.append((state.policy.log.origin, state.first, state.size, self.office.checkpoint()))
+        self.office.change(log=witnessed_log(origin=f"log.acme.example/{number}", by=f"log/{number}"))
+        self.office.log_key = f"log/{number}"
+
+    def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
+        self._count("wait" if wait_seconds else "read")
+        state = self.office.state
+        logs = [*self._finished, (state.policy.log.origin, state.first, state.size, self.office.checkpoint())]
+        origins = [each[0] for each in logs]
+        number = origins.index(origin) if origin in origins else 0 if origin is None else len(logs) - 1
+        if number + 1 < len(logs) and start >= logs[number][2] - logs[number][1]:
+            number, start = number + 1, 0
+        origin, first, end, checkpoint = logs[number]
+        entries = [each.entry.data for each in self.office.store.entries[first:end]]
+        is_end = start + self.page_entries >= len(entries)
+        page = LogPage(
+            origin=origin,
+            start=min(start, len(entries)),
+            entries=tuple(entries[start : start + self.page_entries]),
+            frontier=Frontier().extend(map(leaf_hash, entries[:start]))[0].nodes,
+            checkpoint=checkpoint if is_end else b"",
+            is_last=is_end and number + 1 == len(logs),
+        )
+        return self.change_page(page)
+
+    def submit(self, envelope: Envelope, attachments: Sequence[Attachment]) -> None:
+        self._count("submit")
+        self.take(envelope)
+        self.attachments |= {each.digest: each for each in attachments}
+
+    def cosign(self, note: bytes) -> None:
+        self._count("cosign")
+        if note.count("\N{EM DASH}".encode()) > 1:
+            self.cosigned.append(note)
+        self.office.now = max(self.office.now, datetime.now(UTC).replace(microsecond=0))
+        with self.office.step() as step:
+            step.cosign(note)
+
+    def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
+        self._count("attachments")
+        return {digest: self.attachments[digest] for digest in digests if digest in self.attachments}
+
+    def get_published(self, request: str | None) -> PublishedRelease:
+        raise QuorumsealError("ceremony.unknown", request=request or "")
+
+    def get_pending(self) -> PendingPolicyChanges:
+        self._count("pending")
+        return PendingPolicyChanges(proposals=tuple(self.proposals), enrolments=(), invited=())
+
+    def put_proposal(self, proposal: Proposal) -> None:
+        self.proposals.append(proposal)
+
+    def enroll(self, _enrolment: Envelope) -> None:
+        self._count("enroll")
+
+    def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:  # noqa: ARG002
+        raise QuorumsealError("add_on.unknown")
+
+    def close(self) -> None:
+        pass
+
+    def _count(self, call: str) -> None:
+        self.calls.append(call)
+        if self.is_down:
+            raise QuorumsealError("coordinator.unreachable", address="acme.example:7443", cause="closed")
+
+
+def write_key(path: Path, label: str) -> Path:
+    key = secret(label)
+    assert isinstance(key, Ed25519PrivateKey)
+    write_key_file(str(path), key, None)
+    return path
+
+
+class AgentFactory:
+    """The homes of an office's people.  Each call of ``open`` is one more process."""
+
+    def __init__(self, folder: Path, stack: ExitStack, **changes: Any) -> None:
+        self.link = FakeTransport(recent_office(**changes))
+        self._folder, self._stack = folder, stack
+
+    @property
+    def office(self) -> InMemoryOrg:
+        return self.link.office
+
+    def home(self, name: str) -> AgentHome:
+        home = AgentHome.find(str(self._folder / name))
+        if not home.has_joined:
+            home.make_folder()
+            key = write_key(home.folder / "signing.key", name)
+            agent_key = write_key(home.folder / "agent.key", f"{name}/witness")
+            home.write_settings(
+                AgentSettings(
+                    name=name,
+                    organisation="acme",
+                    coordinator="127.0.0.1:1",
+                    key=str(key),
+                    agent_key=agent_key,
+                )
+            )
+            home.write_trust(self.office.trust)
+        return home
+
+    def open(self, name: str, link: Transport | None = None) -> Agent:
+        return self._stack.enter_context(Agent(self.home(name), link or self.link))
+
+    def synced(self, name: str) -> Agent:
+        agent = self.open(name)
+        agent.sync()
+        return agent
+
+
+@contextmanager
+def open_laptops(folder: Path, **changes: Any) -> Iterator[AgentFactory]:
+    with ExitStack() as stack:
+        yield AgentFactory(folder, stack, **changes)
+
+
+def code_of(action: Callable[[], object]) -> str | None:
+    """Return the code with which an action is refused."""
+    try:
+        action()
+    except QuorumsealError as refusal:
+        return refusal.code
+    return None

@@ -1,0 +1,125 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The people of an ``InMemoryOrg`` type commands, in this process.  Only network and keyboard are replaced."""
+
+import os
+import shlex
+from collections.abc import Callable
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.cli.main import main
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.ceremony_state import CeremonyState, cases_of, load_case
+from quorumseal.wire.transport import PublishedRelease
+from tests.harness.agents import AgentFactory, FakeTransport
+from tests.harness.documents import ARTIFACT, GOOD
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.process_org import CommandResult
+
+Typed = str | Callable[[], str]
+"""A line, or what happens while the question stands, and then the line."""
+
+
+class PublishingTransport(FakeTransport):
+    """It reads the real clock, and serves bundles."""
+
+    def __init__(self, office: InMemoryOrg) -> None:
+        super().__init__(office)
+        self.take = self.take_now
+        self.change_published: Callable[[PublishedRelease], PublishedRelease] = lambda published: published
+
+    def take_now(self, envelope: Envelope) -> None:
+        self.office.now = max(self.office.now, datetime.now(UTC).replace(microsecond=0))
+        self.office.submit(envelope)
+
+    def get_published(self, request: str | None) -> PublishedRelease:
+        bundle = self.office.bundle(load_case(self.office.store, request).request) if request else b""
+        honest = PublishedRelease(
+            bundle_name="../evil", bundle=bundle, status=self.office.status_file(), places=()
+        )
+        return self.change_published(honest)
+
+
+class _Keyboard:
+    def __init__(self, lines: list[Typed], terminal: int) -> None:
+        self.lines, self._terminal = lines, terminal
+
+    def isatty(self) -> bool:
+        return bool(self.lines)
+
+    def fileno(self) -> int:
+        return self._terminal
+
+    def readline(self) -> str:
+        line = self.lines.pop(0)
+        return line if isinstance(line, str) else line()
+
+
+class CliOrg:
+    """All work in one folder, which has widget 1.0's file."""
+
+    def __init__(
+        self,
+        laptops: AgentFactory,
+        folder: Path,
+        patch: pytest.MonkeyPatch,
+        capture: pytest.CaptureFixture[str],
+    ) -> None:
+        self.laptops, self.folder, self._patch, self._capture = laptops, folder, patch, capture
+        self.link = laptops.link = PublishingTransport(laptops.office)
+        folder.mkdir()
+        self.build(GOOD)
+        patch.chdir(folder)
+        patch.setattr("quorumseal.wire.grpc_client.connect", lambda *_, **__: self.link)
+
+    @property
+    def office(self) -> InMemoryOrg:
+        return self.link.office
+
+    def build(self, content: bytes, name: str = ARTIFACT) -> None:
+        (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.folder / name).write_bytes(content)
+
+    def run(self, who: str, line: str, *typed: Typed, ends: int = 0) -> CommandResult:
+        """Run ``quorumseal LINE``, at a terminal if anything is typed."""
+        ours, theirs = os.openpty()
+        keyboard = _Keyboard(list(typed), theirs)
+        try:
+            with self._patch.context() as patch:
+                patch.setenv("QUORUMSEAL_HOME", str(self.laptops.home(who).folder))
+                patch.setattr("sys.stdin", keyboard)
+                answer = CommandResult(main(shlex.split(line)), *self._capture.readouterr())
+        finally:
+            os.close(ours)
+            os.close(theirs)
+        assert (answer.exit, keyboard.lines) == (ends, []), answer.out + answer.err
+        return answer
+
+    def refused(self, who: str, line: str, *typed: Typed, ends: int = 3) -> CommandResult:
+        """Run a command that must send no statement."""
+        before = self.link.calls.count("submit")
+        answer = self.run(who, line, *typed, ends=ends)
+        assert self.link.calls.count("submit") == before
+        return answer
+
+    def paste(self, who: str, answer: CommandResult, *, ends: int = 0) -> CommandResult:
+        """Run the command with which an answer ends."""
+        last = (answer.err if answer.code else answer.out).splitlines()[-1]
+        return self.run(who, last.partition("quorumseal ")[2].replace("TEXT", "Because."), ends=ends)
+
+    def force(
+        self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
+    ) -> Request:
+        """Log a request that no honest coordinator would take."""
+        return self.office.force_request(by, action, version, **changes)
+
+    def cases(self, version: str = "1.0") -> list[CeremonyState]:
+        return cases_of(self.office.store, "widget", version)
+
+    def signers(self, version: str = "1.0") -> list[str]:
+        """Return who decided on the last request."""
+        return [each.decision.signer for each in self.cases(version)[-1].ceremony.decisions]

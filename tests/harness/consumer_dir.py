@@ -1,0 +1,55 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A consumer's folder, and the command run in it."""
+
+import io
+import shlex
+from contextlib import chdir, redirect_stderr, redirect_stdout
+from pathlib import Path
+from typing import Any, Final
+
+from quorumseal.cli.main import main
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import write_file
+from tests.harness.documents import ARTIFACT, GOOD
+from tests.harness.example_org import ExampleOrg
+from tests.harness.process_org import CommandResult
+
+BUNDLE: Final = "widget@1.0.quorumseal.json"
+
+
+def run(folder: Path, *words: str) -> CommandResult:
+    with chdir(folder), redirect_stdout(io.StringIO()) as out, redirect_stderr(io.StringIO()) as err:
+        code = main(words)
+    return CommandResult(code, out.getvalue(), err.getvalue())
+
+
+class ConsumerDir:
+    """It begins with widget 1.0, its bundle and acme's trust file.  Commands run at acme's time."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder, self.acme = folder, ExampleOrg()
+        self.bundle = self.acme.release()
+        self.put(BUNDLE, self.bundle)
+        self.put(ARTIFACT, GOOD)
+        self.trust()
+
+    def put(self, name: str, data: bytes) -> Path:
+        path = self.folder / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(data)
+        return path
+
+    def trust(self, **changes: Any) -> None:
+        self.put("trust.json", write_file(replace(self.acme.trust, **changes)))
+
+    def run(self, line: str) -> CommandResult:
+        return run(self.folder, *shlex.split(line), "--at", self.acme.now.isoformat())
+
+    def verify(self, line: str = ARTIFACT) -> CommandResult:
+        return self.run(f"verify {line} --trust trust.json")
+
+    def answer(self, line: str = ARTIFACT) -> tuple[int, str | None]:
+        """Return the exit code and the refusal's code."""
+        ran = self.verify(f"{line} --json")
+        assert ran.json["verified"] is (ran.exit == 0)
+        return ran.exit, ran.json.get("code")

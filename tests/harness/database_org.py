@@ -1,0 +1,127 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An office whose every step also goes through a real writer, on a real database."""
+
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from datetime import timedelta
+from pathlib import Path
+from typing import Any, TypeVar
+
+import pytest
+
+from coordinator.log.head import LogHead
+from coordinator.process.clock import LogClock
+from coordinator.storage.storage import Storage
+from coordinator.writer.writer import Writer
+from quorumseal.errors import QuorumsealError
+from quorumseal.kernel.statements import Statement
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.proposals import Proposal
+from quorumseal.wire.transport import LogPage
+from tests.harness.in_memory_org import InMemoryOrg, founding
+from tests.harness.keys import secret
+
+_Found = TypeVar("_Found")
+
+
+def eventually(find: Callable[[], _Found | None]) -> _Found:
+    """The limit of the whole test ends a wait in vain."""
+    while not (found := find()):
+        time.sleep(0.01)
+    return found
+
+
+@contextmanager
+def refuses(code: str, match: str | None = None) -> Iterator[None]:
+    with pytest.raises(QuorumsealError, match=match) as refused:
+        yield
+    assert refused.value.code == code
+
+
+class DatabaseOrg(InMemoryOrg):
+    """The office's store in memory says what the database must have."""
+
+    def __init__(self, database: str, folder: Path, **changes: Any) -> None:
+        super().__init__(**changes)
+        self.database, self.mark, self.keys = database, folder / "mark", ["log"]
+        self.clock_error = timedelta(0)
+        self._started: list[Writer] = []
+        self._writers: list[Writer] = []
+        self.writer = self.start()
+        if error := self.writer.run(lambda batch: batch.step.adopt(founding(**changes))).exception():
+            self.stop()
+            raise error
+
+    def start(self, *, agreed: bool = True, has_mark: bool = True) -> Writer:
+        """Start one more coordinator."""
+        clock = _DeskClock(lambda: self.now + self.clock_error, lambda: self.now.timestamp())
+        clock.desk = self
+        if agreed:
+            clock.record_agreement()
+        storage = Storage(self.database, "acme", create=True)
+        writer = Writer(
+            storage,
+            lambda: [*map(secret, self.keys)],
+            clock=clock,
+            high_water_mark=self.mark if has_mark else None,
+        )
+        self._writers.append(writer)
+        self._started.append(writer)
+        writer.start()
+        return writer
+
+    def stop(self) -> None:
+        while self._writers:
+            writer = self._writers.pop()
+            writer.close()
+            writer.storage.close()
+
+    def restart(self, **how: bool) -> None:
+        self.stop()
+        self.writer = self.start(**how)
+        eventually(lambda: self.writer.is_serving)
+
+    @property
+    def head(self) -> LogHead:
+        assert self.writer.head is not None
+        return self.writer.head
+
+    def submit(self, envelope: Envelope) -> Statement:
+        self.writer.run(lambda batch: batch.step.submit(envelope)).result()
+        return super().submit(envelope)
+
+    def wait(self, time: timedelta) -> None:
+        super().wait(time)
+        self.writer.run(lambda _: None).result()
+
+    def look(self, witnesses: str = "alice") -> None:
+        for each in witnesses.split():
+            self.writer.cosign(self.cosignature(each)).result()
+            super().look(each)
+
+    def adopt(self, proposal: Proposal) -> None:
+        self.writer.run(lambda batch: batch.step.adopt(proposal)).result()
+        super().adopt(proposal)
+
+    def pages(self) -> list[LogPage]:
+        """Read as a new agent does."""
+        pages = [self.writer.reader.read_page(None, 0)]
+        while not (last := pages[-1]).is_last:
+            pages.append(self.writer.reader.read_page(last.origin, last.start + len(last.entries)))
+        return pages
+
+    def check_stored(self) -> None:
+        stored = [entry for page in self.pages() for entry in page.entries]
+        assert stored == [each.entry.data for each in self.store.entries]
+        assert self.head.checkpoint == self.checkpoint()
+        assert not any(each.failure for each in self._started)
+
+
+class _DeskClock(LogClock):
+    """In this office days pass in an instant, and the database's clock goes along."""
+
+    desk: DatabaseOrg
+
+    def compare_with_database(self, _: object) -> None:
+        super().compare_with_database(lambda: self.desk.now)

@@ -1,0 +1,119 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Commands start as forks of a process that has imported them all: importing is most of a command's time.
+
+Each is still a process of its own and a child of the test, with its own folder, environment and pipes.
+"""
+
+import atexit
+import ctypes
+import functools
+import gc
+import json
+import os
+import runpy
+import socket
+import subprocess
+import sys
+import threading
+import traceback
+from contextlib import suppress
+from importlib import import_module
+from typing import Any, Final, NoReturn
+
+_SET_CHILD_SUBREAPER: Final = 36
+_MAX_ORDER_BYTES: Final = 1 << 20
+_READ_AT_START: Final = ("PYTHON", "LD_", "LC_", "LANG", "TZ", "GRPC")
+_IMPORTED_LATE: Final = (
+    *("quorumseal.cli.main", "quorumseal.cli.error_messages", "quorumseal.consumer.verification"),
+    *("quorumseal.wire.grpc_client", "signer_agent.review.inspection", "coordinator.server.coordinator"),
+    *("sqlalchemy.dialects.sqlite", "sqlalchemy.dialects.postgresql"),
+)
+_ONE_AT_A_TIME: Final = threading.Lock()
+
+
+def can_fork(added: dict[str, str]) -> bool:
+    """Whether a fork would be like a new process to whose environment this is added."""
+    return sys.platform == "linux" and not any(name.startswith(_READ_AT_START) for name in added)
+
+
+class ForkedProcess(subprocess.Popen[str]):
+    """``python -m quorumseal …``.  Only its start differs from a ``Popen``'s."""
+
+    def _execute_child(self, *given: Any) -> None:
+        words, folder, environment, pipes = given[0], given[5], given[6], given[10:16]
+        order = json.dumps([words[3:], str(folder), environment]).encode()
+        prctl = ctypes.CDLL(None).prctl
+        with _ONE_AT_A_TIME:
+            origin = _origin()
+            prctl(_SET_CHILD_SUBREAPER, 1, 0, 0, 0)  # so the orphan becomes ours, to signal and to wait for
+            try:
+                socket.send_fds(origin, [order], [pipes[0], pipes[3], pipes[5]])
+                self.pid, self._child_created = int(origin.recv(20)), True
+            except BaseException:
+                _origin.cache_clear()  # a late answer must not reach the next test
+                raise
+            finally:
+                prctl(_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
+        self._close_pipe_fds(*pipes)  # type: ignore[attr-defined]
+
+
+@functools.cache
+def _origin() -> socket.socket:
+    ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+    with theirs:
+        program = [sys.executable, "-P", __file__]
+        environment = {name: each for name, each in os.environ.items() if name.startswith(_READ_AT_START)}
+        process = subprocess.Popen(program, stdin=theirs.fileno(), stdout=subprocess.DEVNULL, env=environment)
+    atexit.register(process.wait)
+    atexit.register(ours.close)
+    return ours
+
+
+def _serve() -> None:
+    gc.disable()
+    commands = import_module("quorumseal.cli.command_table").COMMANDS.values()
+    for module in (*(each.module for each in commands), *_IMPORTED_LATE):
+        with suppress(ModuleNotFoundError):  # it needs an add-on that `scripts/without` took out
+            import_module(module)
+    gc.freeze()
+    gc.enable()
+    assert len(os.listdir("/proc/self/task")) == 1, "a fork would lack the other threads"  # noqa: PTH208
+    line = socket.socket(fileno=0)
+    while (asked := socket.recv_fds(line, _MAX_ORDER_BYTES, 3))[0]:
+        order, streams, *_ = asked
+        told, telling = os.pipe()
+        if (parent := os.fork()) == 0:
+            if (child := os.fork()) == 0:
+                _become(*json.loads(order), streams=streams, others=[told, telling])
+            os.write(telling, str(child).encode())
+            os._exit(0)
+        for each in (*streams, telling):
+            os.close(each)
+        os.waitpid(parent, 0)
+        line.send(os.read(told, 20))
+        os.close(told)
+
+
+def _become(
+    words: list[str], folder: str, environment: dict[str, str], *, streams: list[int], others: list[int]
+) -> NoReturn:
+    try:
+        for number, stream in enumerate(streams):
+            os.dup2(stream, number)
+        for each in (*streams, *others):
+            os.close(each)
+        sys.stdin = open(0, closefd=False)  # noqa: SIM115
+        sys.stdout = open(1, "w", closefd=False)  # noqa: SIM115
+        sys.stderr = open(2, "w", buffering=1, errors="backslashreplace", closefd=False)  # noqa: SIM115
+        os.chdir(folder)
+        os.environ.update({**environment, **os.environ})  # importing has set some
+        sys.argv[1:] = words
+        runpy.run_module("quorumseal", run_name="__main__")
+    except BaseException:
+        traceback.print_exc()
+    finally:
+        os._exit(1)
+
+
+if __name__ == "__main__":
+    _serve()

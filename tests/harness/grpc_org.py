@@ -1,0 +1,183 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A coordinator in this process, on loopback and the real clock, with the people of ``office``."""
+
+from collections.abc import Callable
+from contextlib import ExitStack, closing
+from datetime import UTC, datetime
+from typing import Any, Self
+
+import grpc
+import pytest
+
+from coordinator.grpc_api.api_server import ApiServer
+from coordinator.membership.operations import invite
+from coordinator.process.clock import LogClock
+from coordinator.process.limits import Limits
+from coordinator.process.server_certificate import make_self_signed
+from coordinator.publication.bundle_writer import BundleWriter
+from coordinator.storage.storage import Storage
+from coordinator.writer.writer import Writer
+from quorumseal.addon_api.rpc import CallHandler, JobAdmission
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import write_payload
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.log.cosignature import cosign
+from quorumseal.proofs.signatures.dsse import Envelope, join_envelopes, sign_payload
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.rules.key_blocks import keys_of
+from quorumseal.rules.notes import KeyBlock, RequestNotes
+from quorumseal.rules.proposals import Enrollment, Proposal
+from quorumseal.rules.state import LogState
+from quorumseal.wire.auth_tokens import CALL_HEADER, AuthToken
+from quorumseal.wire.errors import REFUSAL_TRAILER
+from quorumseal.wire.grpc_client import connect
+from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint
+from quorumseal.wire.messages import SERVICE
+from quorumseal.wire.transport import Transport
+from quorumseal.wire.v1 import coordinator_pb2 as wire
+from tests.harness.documents import DAY, approval, request, sign, subject
+from tests.harness.in_memory_org import ROLES, founding, proposal_of
+from tests.harness.keys import owner, secret
+
+TLS = make_self_signed([SERVER_NAME])
+METHODS = [each.name for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods]
+
+
+def now() -> datetime:
+    return cut_to_milliseconds(datetime.now(UTC))
+
+
+def refusal_of(call: Callable[..., object], *arguments: Any, **named: Any) -> QuorumsealError:
+    with pytest.raises(QuorumsealError) as raised:
+        call(*arguments, **named)
+    return raised.value
+
+
+class GrpcOrg(ExitStack):
+    """Changes are fields of its limits."""
+
+    def __init__(self, database: str, *, founded: bool = True, **changes: Any) -> None:
+        super().__init__()
+        self.storage = self.enter_context(closing(Storage(database, "acme", create=True)))
+        self.writer = Writer(self.storage, lambda: [secret("log"), secret("log/2")], clock=LogClock())
+        self.writer.start()
+        self.callback(self.writer.close)
+        if founded:
+            self.writer.clock.record_agreement()
+            self.writer.run(lambda batch: batch.step.adopt(founding(at=now()))).result()
+        self.job_admission: JobAdmission | None = None
+        self.handlers: dict[str, CallHandler] = {}
+        self.api = ApiServer(
+            self.writer,
+            BundleWriter(self.writer, ()).get_published,
+            listen="127.0.0.1:0",
+            tls=lambda: (TLS.certificate, TLS.key),
+            find_handler=self.handlers.get,
+            find_admission=lambda: self.job_admission,
+            limits=Limits(**{"stranger_seconds": 0, **changes}),
+        )
+        self.address = f"127.0.0.1:{self.api.start()}"
+        self.callback(self.api.close)
+
+    def __enter__(self) -> Self:
+        return self
+
+    @property
+    def state(self) -> LogState:
+        assert self.writer.head is not None
+        return self.writer.head.state
+
+    def link(self, who: str | PrivateKey, *, address: str = "", patience: float = 0) -> Transport:
+        """Return the link of a person's agent, or of any key."""
+        key = secret(f"{who}/witness") if isinstance(who, str) else who
+        link = connect(address or self.address, TLS.certificate, "acme", key, patience=patience)
+        return self.enter_context(closing(link))
+
+    def channel(self, *options: tuple[str, int]) -> grpc.Channel:
+        """Return a connection of its own, for calls that no client of ours would make."""
+        usual = [("grpc.ssl_target_name_override", SERVER_NAME), ("grpc.use_local_subchannel_pool", 1)]
+        credentials = grpc.ssl_channel_credentials(TLS.certificate)
+        return self.enter_context(grpc.secure_channel(self.address, credentials, [*usual, *options]))
+
+    def invite(self, name: str, *, auditor: bool = False, at: datetime | None = None) -> Invitation:
+        with self.storage.writing() as transaction:
+            invitation = invite(
+                transaction,
+                name,
+                organisation="acme",
+                address=self.address,
+                fingerprint=certificate_fingerprint(TLS.certificate),
+                auditor=auditor,
+                at=at or now(),
+            )
+        self.api._membership.refresh()
+        return invitation
+
+    def draft(self, version: str = "1.0", by: str = "rita", **notes: Any) -> Request:
+        said, artifacts = (
+            RequestNotes(deadline=now() + 3 * DAY, **notes),
+            (subject(content=version.encode()),),
+        )
+        return request(
+            by, self.state.policy, now(), version=version, notes=said.to_json(), artifacts=artifacts
+        )
+
+    def ask(self, version: str = "1.0") -> Request:
+        asked = self.draft(version)
+        self.link("rita").submit(sign(asked, "rita"), ())
+        return asked
+
+    def approve(self, asked: Request, by: str = "alice carol") -> Request:
+        for label in by.split():
+            self.link(label).submit(approval(label, asked, now(), ROLES, ""), ())
+        return asked
+
+    def witness(self, name: str = "alice") -> None:
+        head = self.writer.head
+        assert head is not None
+        line = cosign(head.state.checkpoint, secret(f"{name}/witness"), f"acme/{name}", at=now())
+        self.link(name).cosign(head.checkpoint + line.encode())
+
+    def block(self, whose: str, by: str, **changes: Any) -> None:
+        policy = self.state.policy
+        keys = keys_of(whose, policy, self.state.root)
+        for label in by.split():
+            block = KeyBlock(
+                signer=owner(label), signed_at=now(), policy=policy.digest, owner=whose, keys=keys
+            )
+            self.link(label).submit(sign(replace(block, **changes), label), ())
+
+    def propose(self, by: str = "alice bob", **changes: Any) -> Proposal:
+        state = self.state
+        policy = replace(state.policy, history=state.policy.lineage, seen=state.ledger.head)
+        return proposal_of(replace(policy, **changes), None, by, state)
+
+
+def token_of(name: str, *, organisation: str = "acme", at: datetime | None = None) -> tuple[tuple[str, str]]:
+    return ((CALL_HEADER, str(AuthToken.make(organisation, secret(f"{name}/witness"), at=at or now()))),)
+
+
+def ask_raw(
+    served: GrpcOrg, method: str, message: bytes, token: tuple[tuple[str, str], ...] | None = None
+) -> bytes:
+    """Send any bytes, as dan unless a token is given; raise the refusal as the coordinator has sent it."""
+    call: Any = served.channel().unary_unary(f"/{SERVICE}/{method}")
+    try:
+        answer: bytes = call(message, 30, token_of("dan") if token is None else token)
+    except grpc.RpcError as error:
+        trailers: Any = error.trailing_metadata()
+        code = wire.Refusal.FromString(dict(trailers).get(REFUSAL_TRAILER, b"")).code
+        raise QuorumsealError(code, status=error.code().name) from None
+    return answer
+
+
+def enrolment_of(label: str, voucher: PrivateKey, **changes: str | None) -> Envelope:
+    """Return the enrolment of a key such as ``erin/2``, with its agent's.  Other keys go by label, too."""
+    labels = {"key": changes.pop("key", label), "agent_key": changes.pop("agent_key", f"{label}/witness")}
+    keys = {field: secret(each) for field, each in labels.items() if each} | {"voucher": voucher}
+    fields: dict[str, Any] = {field: Key.of(each.public) for field, each in keys.items()}
+    payload = write_payload(Enrollment(**{"organisation": "acme", "name": owner(label), **fields, **changes}))
+    return join_envelopes(sign_payload(payload, each) for each in keys.values())

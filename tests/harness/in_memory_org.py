@@ -1,0 +1,296 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An organisation whose log an honest coordinator writes: ``CoordinatorStateMachine``, into a ``MemoryStore``.
+
+alice and bob are engineers, carol and dan are in security, rita only asks, and ci asks for people.  A release
+needs one of each role; two of alice, bob and carol govern; one of them witnesses.  ``alice`` signs with
+the key ``alice``, and her agent has ``alice/witness``.
+"""
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from datetime import datetime, timedelta
+from typing import Any, Final
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import write_file, write_payload
+from quorumseal.kernel.entries import FIRST_HEAD, Entry, EntryType
+from quorumseal.kernel.policy import LogConfig, Policy, Root, Witness
+from quorumseal.kernel.statements import Request, Statement
+from quorumseal.kernel.status import StatusFile
+from quorumseal.kernel.trust import TrustFile
+from quorumseal.kernel.witness_state import PolicyEntryBody
+from quorumseal.proofs.log.cosignature import cosign
+from quorumseal.proofs.log.merkle import Frontier, leaf_hash, prove_inclusion
+from quorumseal.proofs.log.signed_note import sign_checkpoint
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.rules.ceremony_state import CeremonyState, load_case
+from quorumseal.rules.key_blocks import keys_of
+from quorumseal.rules.log_store import MemoryStore
+from quorumseal.rules.notes import KeyBlock, RequestNotes, require_readable
+from quorumseal.rules.policy_settings import AgentKey, PolicySettings
+from quorumseal.rules.proposals import Proposal, sign_proposal, signed_policy_of
+from quorumseal.rules.publication import make_bundle, make_status
+from quorumseal.rules.renewal import draft_resumed_request
+from quorumseal.rules.state import LogState, advance, outcomes_of
+from quorumseal.rules.state_machine import CoordinatorStateMachine
+from tests.harness.documents import (
+    DAY,
+    MINUTE,
+    START,
+    approval,
+    names,
+    need,
+    rejection,
+    request,
+    rule,
+    sign,
+    signer,
+    subject,
+    with_digest,
+)
+from tests.harness.keys import key, owner, secret
+
+FOUNDERS: Final = "alice bob carol"
+ROLES: Final = "engineering security"
+ASKERS: Final = f"{ROLES} managers"
+QUORUM: Final = (need("engineering"), need("security"))
+ROOT: Final = Root(
+    organisation="acme",
+    quorum=(need("root", 2),),
+    signers=tuple(signer(each, "root") for each in FOUNDERS.split()),
+)
+TERMS: Final = PolicySettings(
+    agents=tuple(
+        AgentKey(name=each, key=key(f"{each}/witness"))
+        for each in ("alice", "bob", "carol", "dan", "rita", "ci")
+    )
+)
+
+
+def witnessed_log(
+    witnesses: str = FOUNDERS, threshold: int = 1, *, origin: str = "log.acme.example/1", by: str = "log"
+) -> LogConfig:
+    listed = tuple(
+        Witness(name=f"acme/{owner(each)}", key=key(f"{each}/witness")) for each in witnesses.split()
+    )
+    return LogConfig(origin=origin, key=key(by), witnesses=listed, threshold=threshold)
+
+
+POLICY: Final = Policy(
+    root=FIRST_HEAD,
+    history=(),
+    seen=FIRST_HEAD,
+    expires=START + 365 * DAY,
+    signers=(
+        signer("alice", "engineering"),
+        signer("bob bob/phone", "engineering"),
+        signer("carol", "security"),
+        signer("dan dan/spare", "security"),
+        signer("rita", "managers"),
+        signer("ci", "managers", machine=True),
+    ),
+    rules=(
+        rule("release", QUORUM, ASKERS, veto=names("security")),
+        rule("revoke", QUORUM, ASKERS, requester_counts=True),
+        rule("break-glass", QUORUM, ASKERS, veto=names(ROLES)),
+        rule("hold", QUORUM, ASKERS),
+    ),
+    log=witnessed_log(),
+    revoked_keys=(),
+    release_keys=(),
+    notes=TERMS.to_json(),
+)
+
+
+def proposal_of(policy: Policy, root: Root | None, by: str, state: LogState | None) -> Proposal:
+    """Return a policy, perhaps under a new root, signed by these keys."""
+    policy = replace(policy, root=with_digest(root).digest) if root else policy
+    proposal = Proposal(
+        root_payload=write_payload(root) if root else None, policy_payload=write_payload(policy)
+    )
+    for label in by.split():
+        proposal = sign_proposal(proposal, secret(label), state)
+    return proposal
+
+
+def founding(root: Root = ROOT, by: str = FOUNDERS, *, at: datetime = START, **changes: Any) -> Proposal:
+    return proposal_of(replace(POLICY, **{"expires": at + 365 * DAY, **changes}), root, by, None)
+
+
+class InMemoryOrg:
+    """People, their coordinator and its clock.  Changes are fields of the policy, or of a statement."""
+
+    def __init__(
+        self, root: Root = ROOT, by: str = FOUNDERS, *, at: datetime = START, **changes: Any
+    ) -> None:
+        self.now, self.store, self.log_key = at, MemoryStore(), "log"
+        step = CoordinatorStateMachine(None, self.store, at=at)
+        step.adopt(founding(root, by, at=at, **changes))
+        assert step.state is not None
+        self.state: LogState = step.state
+        self.trust = TrustFile(
+            organisation=root.organisation,
+            root=self.state.root.digest,
+            status_required=False,
+            max_signed_age=7 * DAY,
+            max_witnessed_age=30 * DAY,
+        )
+
+    @property
+    def terms(self) -> PolicySettings:
+        return require_readable(self.state.terms)
+
+    @contextmanager
+    def step(self) -> Iterator[CoordinatorStateMachine]:
+        step = CoordinatorStateMachine(self.state, self.store, at=self.now)
+        yield step
+        self.state = step.state or self.state
+
+    def submit(self, envelope: Envelope) -> Statement:
+        with self.step() as step:
+            return step.submit(envelope)
+
+    def wait(self, time: timedelta) -> None:
+        self.now += time
+        with self.step() as step:
+            step.settle()
+
+    def draft(
+        self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
+    ) -> Request:
+        """Return a request with a deadline of three days.  Each version of widget has its own bytes."""
+        usual = {
+            "notes": RequestNotes(deadline=self.now + 3 * DAY).to_json(),
+            "artifacts": (subject() if version == "1.0" else subject(content=version.encode()),),
+        }
+        return request(by, self.state.policy, self.now, action, version=version, **usual | changes)
+
+    def ask(self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any) -> Request:
+        self.now += MINUTE
+        asked = self.draft(by, action, version, **changes)
+        self.submit(sign(asked, by))
+        return asked
+
+    def approve(
+        self, asked: Request, by: str = "alice carol", roles: str = ROLES, checks: str = "", **changes: Any
+    ) -> Request:
+        for label in by.split():
+            self.submit(approval(label, asked, self.now, roles, checks, **changes))
+        return asked
+
+    def resume(self, interrupted: Request, by: str | None = None, **changes: Any) -> Request:
+        """Repeat an interrupted request under the current policy."""
+        self.now += MINUTE
+        draft = draft_resumed_request(self.case(interrupted), self.state.policy.digest, at=self.now)
+        request = with_digest(replace(draft, **changes))
+        self.submit(sign(request, by or request.signer))
+        return request
+
+    def reject(self, asked: Request, by: str, roles: str = ROLES) -> Request:
+        self.submit(rejection(by, asked, self.now, roles))
+        return asked
+
+    def release(
+        self,
+        version: str = "1.0",
+        action: str = "release",
+        by: str = "alice carol",
+        witness: str = "alice",
+        **changes: Any,
+    ) -> Request:
+        """Ask, approve, sit out a veto window, and witness; also for the other actions."""
+        asked = self.approve(self.ask("rita", action, version, **changes), by)
+        if asked.digest in self.state.open:
+            self.wait(self.terms.veto_window)
+        self.look(witness)
+        return asked
+
+    def declare(self, kind: type[Statement], by: str, **fields: Any) -> Statement:
+        return self.submit(sign(kind(signer=owner(by), signed_at=self.now, **fields), by))
+
+    def block(self, whose: str, by: str, **changes: Any) -> None:
+        """Have each of these people block all keys of one."""
+        usual = {
+            "policy": self.state.policy.digest,
+            "keys": keys_of(whose, self.state.policy, self.state.root),
+        }
+        for label in by.split():
+            self.declare(KeyBlock, label, owner=whose, **usual | changes)
+
+    def checkpoint(self) -> bytes:
+        return sign_checkpoint(self.state.checkpoint, secret(self.log_key))
+
+    def cosignature(self, witness: str, *, at: datetime | None = None) -> bytes:
+        line = cosign(
+            self.state.checkpoint, secret(f"{witness}/witness"), f"acme/{owner(witness)}", at=at or self.now
+        )
+        return self.checkpoint() + line.encode()
+
+    def look(self, witnesses: str = "alice") -> None:
+        for each in witnesses.split():
+            with self.step() as step:
+                step.cosign(self.cosignature(each))
+
+    def propose(self, by: str = "alice bob", root: Root | None = None, **changes: Any) -> Proposal:
+        """Return the next policy; one with another origin inherits all outcomes."""
+        state = self.state
+        policy = replace(
+            state.policy, **{"history": state.policy.lineage, "seen": state.ledger.head, **changes}
+        )
+        proposal = proposal_of(policy, root and replace(root, previous=state.root.digest), by, state)
+        is_new_log = policy.log.origin != state.policy.log.origin
+        return replace(proposal, inherited=outcomes_of(state, self.store)) if is_new_log else proposal
+
+    def adopt(self, proposal: Proposal) -> None:
+        with self.step() as step:
+            step.adopt(proposal)
+
+    def change(self, by: str = "alice bob", root: Root | None = None, **changes: Any) -> None:
+        self.adopt(self.propose(by, root, **changes))
+
+    def change_by_newer_version(self, **changes: Any) -> None:
+        """Log a policy without the coordinator's own checks. By default, it has one unknown setting."""
+        changes = changes or {"notes": {**(self.state.policy.notes or {}), "future_setting": True}}
+        proposal = self.propose(**changes)
+        body = PolicyEntryBody(signed=signed_policy_of(proposal, self.state), inherited=()).to_json()
+        entry = Entry(type=EntryType.POLICY, at=self.now, policy=proposal.policy.digest, body=body)
+        self.state = advance(self.state, entry, self.store, at=self.now)
+        self.force("status", {"head": self.state.ledger.head})
+
+    def force_request(
+        self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
+    ) -> Request:
+        """Log a request without the coordinator's own checks."""
+        self.now += MINUTE
+        request = self.draft(by, action, version, **changes)
+        self.force("statement", sign(request, by).to_json(), request)
+        return request
+
+    def force(self, kind: str, body: Any = None, asked: Request | None = None) -> Entry:
+        """Write what no honest coordinator would, if witnesses take it."""
+        name = asked.digest if asked else None
+        case = None if kind == "note" else self.state.open.get(name or "")
+        previous, policy = case.ceremony.last_entry if case else None, self.state.policy.digest
+        entry = Entry(
+            type=EntryType(kind), at=self.now, policy=policy, ceremony=name, previous=previous, body=body
+        )
+        self.state = advance(self.state, entry, self.store, at=self.now)
+        return entry
+
+    def case(self, asked: Request) -> CeremonyState:
+        return load_case(self.store, asked.digest)
+
+    def prove(self, first: int, index: int, size: int) -> Sequence[bytes]:
+        _, nodes = Frontier().extend(
+            leaf_hash(each.entry.data) for each in self.store.entries[first : first + size]
+        )
+        hashes = {(node.level, node.index): node.hash for node in nodes}
+        return prove_inclusion(index, size, lambda level, number: hashes[level, number])
+
+    def bundle(self, asked: Request) -> bytes:
+        return write_file(make_bundle(self.case(asked), self.store, self.prove))
+
+    def status_file(self) -> bytes:
+        made = make_status(self.state, self.store, self.prove, at=self.now)
+        assert made is not None, "no witness has seen a status entry"
+        return write_file(StatusFile(signed=made[0], status=sign(made[1], self.log_key)))

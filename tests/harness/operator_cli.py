@@ -1,0 +1,78 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An operator's commands in this process, where a story of real processes would only be slower."""
+
+import shlex
+from contextlib import closing
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Final
+
+from coordinator.server.settings import CoordinatorSettings, DataDirectory, read_settings
+from coordinator.storage.engines import Engines
+from coordinator.storage.location import remember_location
+from quorumseal.proofs.strict_json.values import cut_to_milliseconds
+from quorumseal.wire.transfer_files import Item, write_parcel
+from quorumseal.wire.transport import LogPage
+from tests.harness.agents import write_key
+from tests.harness.consumer_dir import run
+from tests.harness.documents import DAY
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.process_org import CommandResult
+
+THREE: Final = "--product widget --signer alice=engineering --signer bob=security --signer carol=release"
+FOLDER: Final = Path("quorumseal-coordinator")
+
+
+def type_in(line: str, *, ends: int | None = 0) -> CommandResult:
+    """Run ``quorumseal LINE`` in the present folder."""
+    answer = run(Path(), *shlex.split(line))
+    assert ends in (None, answer.exit), answer.text
+    return answer
+
+
+def set_up(options: str = "", organisation: str = "acme") -> CoordinatorSettings:
+    type_in(f"coordinator init {organisation} {THREE} --listen 127.0.0.1:0 {options}")
+    return settings()
+
+
+def settings() -> CoordinatorSettings:
+    return read_settings(DataDirectory(path=FOLDER))
+
+
+def add_setting(line: str) -> None:
+    with (FOLDER / "coordinator.toml").open("a") as file:
+        file.write(f"{line}\n")
+
+
+def office_of_yesterday() -> InMemoryOrg:
+    office = InMemoryOrg(at=cut_to_milliseconds(datetime.now(UTC)) - DAY)
+    office.release()
+    return office
+
+
+def log_of(office: InMemoryOrg) -> list[Item]:
+    entries, origin = tuple(each.entry.data for each in office.store.entries), office.state.policy.log.origin
+    return [LogPage(origin=origin, start=0, entries=entries, checkpoint=office.checkpoint(), is_last=True)]
+
+
+def copy_log(office: InMemoryOrg, name: str) -> str:
+    """Write what ``fetch --log`` would."""
+    write_parcel(name, log_of(office))
+    return name
+
+
+def set_up_founded(options: str = "") -> InMemoryOrg:
+    """Make the folder of a coordinator that has an office's log, and its key."""
+    set_up(options)
+    office = office_of_yesterday()
+    (FOLDER / "log.key").unlink()
+    write_key(FOLDER / "log.key", "log")
+    type_in(f"coordinator restore {copy_log(office, 'first.parcel')}")
+    vouch_for(settings().database)
+    return office
+
+
+def vouch_for(database: Path | str) -> None:
+    """Spare a copied file of any version the wait for its witnesses."""
+    with closing(Engines(str(database))) as engines, engines.writing() as connection:
+        remember_location(connection)

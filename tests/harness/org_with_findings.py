@@ -1,0 +1,51 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An office whose people attach findings and reasons, as agents do."""
+
+from typing import Any
+
+from quorumseal.kernel.statements import Request
+from quorumseal.record.findings import Finding, write_findings
+from quorumseal.record.record import ReleaseRecord, digests_to_read, make_record
+from quorumseal.record.severity import Severity
+from quorumseal.rules.attachments import SALT_BYTES, Attachment
+from quorumseal.rules.ceremony_state import cases_of
+from quorumseal.rules.notes import DecisionNotes, RequestNotes
+from tests.harness.documents import DAY
+from tests.harness.in_memory_org import ROLES, InMemoryOrg
+
+SCRIPT = Finding(code="script", mark=Severity.ALARM, says="A new script runs", quotes=("node setup.js",))
+BUILT = Finding(code="built", mark=Severity.PROVED, says="Built from commit 9c41e7a")
+
+
+class OrgWithFindings(InMemoryOrg):
+    """An approval names findings, none by default."""
+
+    def __init__(self, **changes: Any) -> None:
+        super().__init__(**changes)
+        self.attachments: dict[str, Attachment] = {}
+
+    def attach(self, content: str | bytes) -> str:
+        made = Attachment.of(
+            content.encode() if isinstance(content, str) else content, salt=bytes(SALT_BYTES)
+        )
+        self.attachments[made.digest] = made
+        return made.digest
+
+    def because(self, why: str, **more: Any) -> dict[str, Any]:
+        """Return the notes of a request."""
+        return dict(RequestNotes(deadline=self.now + 3 * DAY, reason=self.attach(why), **more).to_json())
+
+    def found(self, *findings: Finding, why: str | None = None) -> dict[str, Any]:
+        """Return the notes of a decision."""
+        reason = None if why is None else self.attach(why)
+        return dict(DecisionNotes(findings=self.attach(write_findings(findings)), reason=reason).to_json())
+
+    def approve(
+        self, asked: Request, by: str = "alice carol", roles: str = ROLES, checks: str = "", **changes: Any
+    ) -> Request:
+        return super().approve(asked, by, roles, checks, **{"notes": self.found(), **changes})
+
+    def record(self, version: str = "1.0") -> ReleaseRecord:
+        cases = cases_of(self.store, "widget", version)
+        at_hand = {each: self.attachments[each] for each in digests_to_read(cases) & self.attachments.keys()}
+        return make_record(cases, self.state, self.store, at_hand, at=self.now)

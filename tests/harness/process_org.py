@@ -1,0 +1,202 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A coordinator and its people as real processes, each with a folder of their own, as on separate machines.
+
+It imports nothing of the product: stories use only commands, files and ``--json``.
+"""
+
+import json
+import os
+import re
+import shlex
+import socket
+import subprocess
+import sys
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from tests.harness.fork_server import ForkedProcess, can_fork
+
+THREE: Final = {"alice": "engineering", "bob": "security", "carol": "release"}
+OPERATOR: Final = "operator"
+MAX_COMMAND_SECONDS: Final = 300
+
+
+@dataclass(frozen=True)
+class CommandResult:
+    """How a command ended."""
+
+    exit: int
+    out: str
+    err: str
+
+    @property
+    def text(self) -> str:
+        """All that it wrote, as one line: screens wrap."""
+        return " ".join(f"{self.out} {self.err}".split())
+
+    @property
+    def json(self) -> Any:
+        return json.loads(self.out)
+
+    @property
+    def code(self) -> str | None:
+        """That of its refusal."""
+        found = re.search(r"\[([a-z_]+\.[a-z_]+)\]\s*(quorumseal .*\s*)?\Z", self.err)
+        return found[1] if found else None
+
+
+def free_address() -> str:
+    with socket.socket() as probe:
+        probe.bind(("127.0.0.1", 0))
+        return f"127.0.0.1:{probe.getsockname()[1]}"
+
+
+class ProcessOrg:
+    """Machines are named after their people; ``carol-new`` would be another one."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder, self.address = folder, free_address()
+        self.environment: dict[str, str] = {}
+        """Added for each process that starts from now on."""
+        self.forks = not os.environ.get("QUORUMSEAL_DEEP")
+        """Forks are quick, but share the order of their sets, and have imported what they would forget to."""
+        self._started: list[subprocess.Popen[str]] = []
+        self._coordinators: dict[str, subprocess.Popen[str]] = {}
+
+    def machine(self, name: str) -> Path:
+        """Return the folder that is both its ``~`` and where its commands run."""
+        (self.folder / name).mkdir(exist_ok=True)
+        return self.folder / name
+
+    def spawn(self, machine: str, line: str, **options: Any) -> subprocess.Popen[str]:
+        """Start ``quorumseal LINE``, and do not wait for it."""
+        folder = self.machine(machine)
+        own = {name: value for name, value in os.environ.items() if not re.match("QUORUMSEAL|SSH|XDG", name)}
+        pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
+        is_forked = self.forks and can_fork(self.environment) and options.keys() <= pipes.keys()
+        process = (ForkedProcess if is_forked else subprocess.Popen)(
+            [sys.executable, "-m", "quorumseal", *shlex.split(line)],
+            cwd=folder,
+            env={**own, "HOME": str(folder), **self.environment},
+            text=True,
+            **{**pipes, **options},
+        )
+        self._started.append(process)
+        return process
+
+    def finish(self, process: subprocess.Popen[str], *, ends: int | None = 0) -> CommandResult:
+        out, err = process.communicate(timeout=MAX_COMMAND_SECONDS)
+        answer = CommandResult(process.returncode, out or "", err or "")
+        assert "Traceback" not in answer.err, answer.err
+        assert ends in (None, answer.exit), f"{process.args!r} ended with {answer.exit}:\n{out}{err}"
+        return answer
+
+    def run(self, machine: str, line: str, *, ends: int | None = 0) -> CommandResult:
+        """Run ``quorumseal LINE``; it must end with this exit code, unless that is None."""
+        return self.finish(self.spawn(machine, line), ends=ends)
+
+    def serve(self, machine: str = OPERATOR) -> subprocess.Popen[str]:
+        """Start a coordinator, and return once it serves or stands by."""
+        log = self.machine(machine) / "coordinator.log"
+        with log.open("a") as written:
+            process = self._coordinators[machine] = self.spawn(machine, "coordinator run", stderr=written)
+        assert process.stdout is not None
+        assert process.stdout.readline(), log.read_text()
+        return process
+
+    def stop(self, machine: str = OPERATOR) -> None:
+        process = self._coordinators.pop(machine)
+        process.terminate()
+        self.finish(process)
+
+    def found(self, roles: Mapping[str, str] = THREE, *, options: str = "", policy: str = "") -> "ProcessOrg":
+        """Found acme, which releases widget; or found what the text of a ``policy.toml`` says."""
+        plan = "--product widget " + " ".join(f"--signer {name}={each}" for name, each in roles.items())
+        if policy:
+            (self.machine(OPERATOR) / "policy.toml").write_text(policy)
+            plan = "--policy policy.toml"
+        place = f"--address {self.address} --listen {self.address}"
+        invited = self.run(OPERATOR, f"coordinator init acme {plan} {place} {options} --json").json
+        self.serve()
+        joining = [
+            self.spawn(name, f"join {line} --new-key --no-passphrase --no-at-login --yes")
+            for name, line in invited["invitations"].items()
+        ]
+        for process in joining:
+            self.finish(process)
+        self.give("consumer", self.machine(next(iter(invited["invitations"]))) / ".quorumseal" / "trust.json")
+        return self
+
+    def allow_registry(self, host: str, *machines: str) -> None:
+        """Let the agents of these machines contact a registry."""
+        for machine in machines:
+            settings = self.machine(machine) / ".quorumseal/agent.toml"
+            settings.write_text(f'fetch = ["oci://{host}"]\n{settings.read_text()}')
+
+    def give(self, machine: str, file: Path) -> Path:
+        """Carry a file to a machine."""
+        copy = self.machine(machine) / file.name
+        copy.write_bytes(file.read_bytes())
+        return copy
+
+    def carry_log(self, by: str, to: str) -> str:
+        """Carry a member's copy of the log to a machine, and return the file's name."""
+        self.run(by, f"fetch --log {by}.parcel")
+        return self.give(to, self.machine(by) / f"{by}.parcel").name
+
+    def build(self, version: str, content: str = "") -> str:
+        """Put a build of widget on every machine, and return its name."""
+        name = f"widget-{version}.tar.gz"
+        for machine in (each for each in self.folder.iterdir() if each.is_dir()):
+            (machine / name).write_text(content or f"widget {version}\n")
+        return name
+
+    def release(self, version: str, by: str = "alice", approvers: str = "bob carol") -> None:
+        self.run(by, f"start widget@{version} {self.build(version)} --yes")
+        for name in approvers.split():
+            self.run(name, f"approve widget@{version} --yes")
+
+    def sign_proposal(self, machine: str, options: str = "") -> CommandResult:
+        """Sign the open proposal, if there is one, by its name, which ``--yes`` requires."""
+        proposals = self.run(machine, "policy show --json").json["proposals"]
+        names = " ".join(proposal["proposal"] for proposal in proposals)
+        return self.run(machine, f"policy sign {names} {options} --yes")
+
+    def record(self, version: str, machine: str = "alice") -> Any:
+        return self.run(machine, f"show widget@{version} --json", ends=None).json["record"]
+
+    def state(self, version: str, machine: str = "alice") -> str:
+        return str(self.record(version, machine)["verdict"]["state"])
+
+    def publish(self, what: str, by: str = "alice") -> None:
+        """Fetch ``widget@1.0`` or ``--status`` for the consumer."""
+        self.run(by, f"fetch {what} --to {self.machine('consumer')}")
+
+    def verify(self, version: str, options: str = "") -> CommandResult:
+        line = f"verify widget-{version}.tar.gz --trust trust.json --version {version} {options}"
+        return self.run("consumer", line, ends=None)
+
+    def close(self) -> None:
+        for process in self._started:
+            if process.returncode is None:
+                process.kill()
+            with process:
+                pass  # closes its pipes, and waits
+            if (
+                "LD_PRELOAD" in self.environment
+            ):  # libfaketime leaves these, and fails when the id comes again
+                for name in ("faketime_shm", "sem.faketime_sem"):
+                    Path(f"/dev/shm/{name}_{process.pid}").unlink(missing_ok=True)  # noqa: S108
+
+
+@contextmanager
+def gather(folder: Path) -> Iterator[ProcessOrg]:
+    """Yield a team that has founded nothing yet, and leave none of its processes behind."""
+    team = ProcessOrg(folder)
+    try:
+        yield team
+    finally:
+        team.close()

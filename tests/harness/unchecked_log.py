@@ -1,0 +1,158 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A coordinator's pen, which writes whatever it is told, and an honest witness."""
+
+from collections.abc import Sequence
+from copy import copy
+from datetime import datetime
+
+from quorumseal.errors import QuorumsealError, require
+from quorumseal.kernel.documents import write_file
+from quorumseal.kernel.entries import Entry, EntryType, Outcome, heads_of
+from quorumseal.kernel.log_proofs import MAX_PROOFS, InclusionProof
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.status import RecentCeremony, Status, StatusFile
+from quorumseal.kernel.verifier import Bundle
+from quorumseal.kernel.witness_state import PolicyEntryBody, WitnessState, append, open_ledger
+from quorumseal.proofs.log.cosignature import cosign
+from quorumseal.proofs.log.merkle import Frontier, leaf_hash, prove_inclusion
+from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
+from quorumseal.proofs.signatures.dsse import Envelope
+from quorumseal.proofs.strict_json.document import JsonValue
+from tests.harness.documents import PolicyFixture, sign, witness_name
+from tests.harness.keys import secret
+
+
+class UncheckedLog:
+    """Entries, tree and proofs.  It is no judge."""
+
+    def __init__(
+        self, governance: PolicyFixture, at: datetime, *, by: str = "log", inherited: Sequence[Outcome] = ()
+    ) -> None:
+        self.by = by
+        """The label of its key."""
+        self.entries: list[Entry] = []
+        self.ceremonies: dict[str, tuple[Entry, ...]] = {}
+        self._tree = Frontier()
+        self._nodes: dict[tuple[int, int], bytes] = {}
+        self._cosigned: list[tuple[int, bytes]] = []
+        self.adopt(governance, at, inherited)
+
+    def fork(self) -> "UncheckedLog":
+        other = copy(self)
+        other.entries, other.ceremonies = [*self.entries], {**self.ceremonies}
+        other._nodes, other._cosigned = {**self._nodes}, [*self._cosigned]
+        return other
+
+    def adopt(self, governance: PolicyFixture, at: datetime, inherited: Sequence[Outcome] = ()) -> Entry:
+        self.governance = governance
+        adoption = PolicyEntryBody(signed=governance.signed, inherited=tuple(inherited))
+        return self.write("policy", at, body=adoption.to_json())
+
+    def add(self, asked: Request, statement: Envelope, at: datetime) -> Entry:
+        return self.write("statement", at, asked.digest, statement.to_json())
+
+    def commit(self, asked: Request, at: datetime) -> Entry:
+        return self.write("commit", at, asked.digest)
+
+    def state(self, outcomes: Sequence[Outcome], at: datetime) -> Entry:
+        """Write a status entry."""
+        return self.write("status", at, body={"head": heads_of(outcomes)[-1]})
+
+    def write(
+        self, kind: str, at: datetime, ceremony: str | None = None, body: dict[str, JsonValue] | None = None
+    ) -> Entry:
+        """Write an entry under the policy in force, after the last one of its ceremony."""
+        before = self.ceremonies.get(ceremony or "", ())
+        previous = before[-1].digest if before else None
+        policy = self.governance.policy.digest
+        return self.append(
+            Entry(type=EntryType(kind), at=at, policy=policy, ceremony=ceremony, previous=previous, body=body)
+        )
+
+    def append(self, entry: Entry) -> Entry:
+        if entry.ceremony:
+            self.ceremonies[entry.ceremony] = (*self.ceremonies.get(entry.ceremony, ()), entry)
+        self.entries.append(entry)
+        self._tree, nodes = self._tree.extend([leaf_hash(entry.data)])
+        self._nodes |= {(node.level, node.index): node.hash for node in nodes}
+        return entry
+
+    @property
+    def checkpoint(self) -> Checkpoint:
+        return Checkpoint(self.governance.policy.log.origin, self._tree.size, self._tree.root())
+
+    def cosign(self, laptops: str, at: datetime) -> None:
+        """Cosign the present checkpoint without reading anything, as a thief would."""
+        lines = (
+            cosign(self.checkpoint, secret(f"{each}/witness"), witness_name(each), at=at)
+            for each in laptops.split()
+        )
+        self._cosigned.append((self._tree.size, self._sign_checkpoint() + "".join(lines).encode()))
+
+    def proofs(self, entry: Entry) -> tuple[InclusionProof, ...]:
+        """Return proofs to the first cosigned checkpoints that hold an entry, or else to the present one."""
+        index = max(index for index, each in enumerate(self.entries) if each == entry)
+        notes = [(size, note) for size, note in self._cosigned if size > index][:MAX_PROOFS]
+        return tuple(
+            InclusionProof(
+                index=index, inclusion=tuple(prove_inclusion(index, size, self._node)), checkpoint=note
+            )
+            for size, note in notes or [(self._tree.size, self._sign_checkpoint())]
+        )
+
+    def bundle(self, asked: Request, governance: PolicyFixture | None = None) -> bytes:
+        entries, signed = self.ceremonies[asked.digest], (governance or self.governance).signed
+        return write_file(Bundle(signed=signed, entries=entries, proofs=self.proofs(entries[-1])))
+
+    def status_file(
+        self,
+        entry: Entry,
+        outcomes: Sequence[Outcome],
+        at: datetime,
+        *,
+        recent: Sequence[Request] = (),
+        governance: PolicyFixture | None = None,
+    ) -> bytes:
+        status = Status(
+            signed_at=at,
+            outcomes=tuple(outcomes),
+            entry=entry,
+            proofs=self.proofs(entry),
+            recent=tuple(RecentCeremony(entries=self.ceremonies[each.digest]) for each in recent),
+        )
+        return write_file(
+            StatusFile(signed=(governance or self.governance).signed, status=sign(status, self.by))
+        )
+
+    def _sign_checkpoint(self) -> bytes:
+        return sign_checkpoint(self.checkpoint, secret(self.by))
+
+    def _node(self, level: int, index: int) -> bytes:
+        return self._nodes[level, index]
+
+
+class HonestWitness:
+    """It reads what is new, and cosigns only the tree that it has computed itself."""
+
+    def __init__(self, laptop: str, pinned: str) -> None:
+        self.laptop, self._pinned = laptop, pinned
+        self.ledger: WitnessState | None = None
+        self.refusal: str | None = None
+        """The code with which it refused its last look."""
+
+    def look(self, log: UncheckedLog, at: datetime) -> bool:
+        try:
+            self.ledger, self.refusal = self._read(log, at), None
+        except QuorumsealError as refusal:
+            self.refusal = refusal.code
+            return False
+        log.cosign(self.laptop, at)
+        return True
+
+    def _read(self, log: UncheckedLog, at: datetime) -> WitnessState:
+        ledger = self.ledger or open_ledger(log.entries[0], self._pinned, at=at)
+        is_same_log = self.ledger is None or ledger.checkpoint.origin == log.checkpoint.origin
+        for entry in log.entries[ledger.tree.size if is_same_log else 0 :]:
+            ledger = append(ledger, entry, at=at)
+        require(ledger.checkpoint == log.checkpoint, "log.fork")
+        return ledger

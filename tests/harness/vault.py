@@ -1,0 +1,85 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A real ``vault server -dev`` on loopback, with its transit engine.  Tests ask for the fixture ``vault``."""
+
+import json
+import shutil
+import subprocess
+import time
+from base64 import b64decode
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from http.client import HTTPConnection
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+
+from quorumseal.proofs.signatures.keys import PublicKey, Scheme
+from tests.harness.process_org import free_address
+
+TOKEN: Final = "token-that-no-screen-shows"
+_MAX_START_SECONDS: Final = 120
+
+
+class VaultServer:
+    """One serves many tests, so each names keys of its own."""
+
+    def __init__(self, address: str, log: Path) -> None:
+        self.address, self._log = address, log
+        self.environment = {"VAULT_ADDR": f"http://{address}", "VAULT_TOKEN": TOKEN}
+
+    def call(self, method: str, path: str, **body: Any) -> Any:
+        with closing(HTTPConnection(self.address, timeout=60)) as link:
+            link.request(method, f"/v1/{path}", json.dumps(body) if body else None, {"X-Vault-Token": TOKEN})
+            answer = link.getresponse()
+            text = answer.read()
+        assert answer.status < 300, text
+        return json.loads(text or "null")
+
+    def make_key(self, name: str, kind: str = "ecdsa-p256") -> str:
+        """Return its public half in PEM.  Other kinds are ``ed25519`` and ``rsa-3072``."""
+        self.call("POST", f"transit/keys/{name}", type=kind)
+        return self._newest(name)
+
+    def rotate(self, name: str) -> str:
+        self.call("POST", f"transit/keys/{name}/rotate")
+        return self._newest(name)
+
+    @contextmanager
+    def sealed(self) -> Iterator[None]:
+        self.call("PUT", "sys/seal")
+        try:
+            yield
+        finally:
+            self.call("PUT", "sys/unseal", key=self._log.read_text().partition("Unseal Key: ")[2].split()[0])
+
+    def _newest(self, name: str) -> str:
+        key = self.call("GET", f"transit/keys/{name}")["data"]
+        public = str(key["keys"][str(key["latest_version"])]["public_key"])
+        if key["type"] == "ed25519":
+            return PublicKey.from_raw(Scheme.ED25519, b64decode(public)).to_pem().decode()
+        return public
+
+
+@contextmanager
+def running_vault(folder: Path) -> Iterator[VaultServer]:
+    program = shutil.which("vault") or pytest.skip("keys in a service, for want of vault")
+    log, address = folder / "vault.log", free_address()
+    options = ["-dev-no-store-token", f"-dev-root-token-id={TOKEN}", f"-dev-listen-address={address}"]
+    with (
+        log.open("w") as written,
+        subprocess.Popen(
+            [program, "server", "-dev", *options], stdout=written, stderr=written, cwd=folder
+        ) as server,
+    ):
+        try:
+            end = time.monotonic() + _MAX_START_SECONDS
+            while "Root Token: " not in log.read_text():
+                assert server.poll() is None, log.read_text()
+                assert time.monotonic() < end, log.read_text()
+                time.sleep(0.05)
+            vault = VaultServer(address, log)
+            vault.call("POST", "sys/mounts/transit", type="transit")
+            yield vault
+        finally:
+            server.kill()

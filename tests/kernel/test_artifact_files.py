@@ -1,0 +1,123 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A: which artifact each of a consumer's files is.  The content of an artifact here is its name."""
+
+import hashlib
+from typing import Final
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.artifact_files import ArtifactFile, match_files, without_browser_marks
+from tests.harness.documents import START, request, subject
+from tests.harness.example_org import FIRST
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import OK, answer, refusal_of
+
+OTHER, RENAMED, MISSING = "artifact.other", "artifact.renamed", "artifact.missing"
+NAMES: Final = "x.zip", "bin/x.zip", "linux/tool", "mac/tool", "doc/en/guide.pdf", "x (1).zip"
+IMAGE: Final = replace(subject("image", b"image"), uri="oci://registry.example/widget")
+ASKED: Final = request(
+    "rita", FIRST.policy, START, artifacts=(*(subject(each, each.encode()) for each in NAMES), IMAGE)
+)
+
+
+def file(path: str, content: str, *, in_folder: bool = False) -> ArtifactFile:
+    single = ArtifactFile(path=path, sha256=hashlib.sha256(content.encode()).digest())
+    return replace(single, in_folder=True) if in_folder else single
+
+
+FOLDER: Final = tuple(file(each, each, in_folder=True) for each in NAMES)
+
+
+@for_each_row(
+    "case, path, name",
+    [
+        ("its name", "x.zip", "x.zip"),
+        ("an end of its path", "/home/ann/x.zip", "x.zip"),
+        ("the longest end", "out/bin/x.zip", "bin/x.zip"),
+        ("in whole parts", "sbin/x.zip", "x.zip"),
+        ("the only one with its last part", "a/b/guide.pdf", "doc/en/guide.pdf"),
+        ("without a browser's marks", "x (2).zip", "x.zip"),
+        ("and then by its last part", "guide.pdf.part", "doc/en/guide.pdf"),
+        ("with the marks first", "x (1).zip", "x (1).zip"),
+    ],
+)
+def test_a_single_file_has_the_hash_of_the_artifact_it_is_called_like(
+    case: str, path: str, name: str
+) -> None:
+    assert match_files(ASKED, [file(path, name)], renamed=False) == (subject(name, name.encode()),), case
+    assert answer(match_files, ASKED, [file(path, "mac/tool")], renamed=True) == OTHER, case
+
+
+@for_each_row("path", ["other.zip", "tool", "X.zip", "ax.zip", "image"])
+def test_a_file_that_is_called_like_none_needs_the_consumers_leave(path: str) -> None:
+    assert answer(match_files, ASKED, [file(path, "mac/tool")], renamed=False) == RENAMED
+    assert match_files(ASKED, [file(path, "mac/tool")], renamed=True) == (subject("mac/tool", b"mac/tool"),)
+    assert answer(match_files, ASKED, [file(path, "image")], renamed=True) == OTHER
+
+
+def test_a_renamed_file_is_the_first_artifact_with_its_hash() -> None:
+    twins = replace(ASKED, artifacts=(subject("b", b"same"), subject("a", b"same")))
+    assert match_files(twins, [file("c", "same")], renamed=True) == twins.artifacts[:1]
+
+
+@for_each_row(
+    "case, files, expected",
+    [
+        ("all but the image", FOLDER, OK),
+        ("one is missing", FOLDER[1:], MISSING),
+        ("it is given beside the folder", (*FOLDER[1:], file("x.zip", "x.zip")), OK),
+        ("another is given beside it", (*FOLDER[1:], file("mac/tool", "mac/tool")), MISSING),
+        ("one too many", (*FOLDER, file("notes", "notes", in_folder=True)), OTHER),
+        ("one lies deeper", (*FOLDER[1:], file("old/x.zip", "x.zip", in_folder=True)), RENAMED),
+        ("one has a browser's mark", (*FOLDER[1:], file("x (2).zip", "x.zip", in_folder=True)), RENAMED),
+    ],
+)
+def test_a_folder_is_the_whole_release_under_its_exact_names(
+    case: str, files: tuple[ArtifactFile, ...], expected: str
+) -> None:
+    assert answer(match_files, ASKED, files, renamed=False) == expected, case
+
+
+@for_each_row(
+    "files, expected",
+    [
+        ((), {"code": MISSING, "names": NAMES}),
+        (FOLDER[4:], {"code": MISSING, "names": ("bin/x.zip", "linux/tool", "mac/tool", "x.zip")}),
+        ([file("y", "x.zip"), file("z", "")], {"code": RENAMED, "path": "y", "name": "x.zip"}),
+        ([file("y", "")], {"code": OTHER, "path": "y", "found": hashlib.sha256().hexdigest()}),
+        (
+            [file("a/x.zip", "")],
+            {
+                "code": OTHER,
+                "path": "a/x.zip",
+                "found": hashlib.sha256().hexdigest(),
+                "approved": hashlib.sha256(b"x.zip").hexdigest(),
+            },
+        ),
+    ],
+)
+def test_a_refusal_names_the_release_and_the_first_fault(
+    files: list[ArtifactFile], expected: dict[str, object]
+) -> None:
+    assert refusal_of(match_files, ASKED, files, renamed=False) == {"release": "widget 1.0", **expected}
+
+
+@for_each_row(
+    "path",
+    [
+        "x (1).zip",
+        "x(999).zip",
+        "x.zip (2)",
+        "x (1).zip.crdownload",
+        "x.zip.download",
+        "x.zip.part",
+        "x.zip.partial",
+        "x.zip.tmp",
+    ],
+)
+def test_a_browsers_marks_are_taken_off(path: str) -> None:
+    assert without_browser_marks(path) == "x.zip"
+
+
+@for_each_row("path", ["x (1000).zip", "x ().zip", "x (1)y.zip", "x.part.zip", "xpart", "x.tmp\n", "x (1)\n"])
+def test_what_only_looks_like_them_stays(path: str) -> None:
+    assert without_browser_marks(path) == path

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""L: whether an entry is witnessed, and when."""
+
+from typing import Any, Final
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import Entry
+from quorumseal.kernel.log_proofs import InclusionProof, witnessed_at
+from quorumseal.kernel.policy import LogConfig
+from tests.harness.documents import MINUTE, START, log
+from tests.harness.example_org import FIRST
+from tests.harness.keys import key
+from tests.harness.table_tests import for_each_row
+from tests.harness.unchecked_log import UncheckedLog
+from tests.kernel.results import MALFORMED, OK, answer, refusal_of, reread
+
+LOG: Final = FIRST.policy.log
+
+
+def cosigned(looks: dict[int, str]) -> tuple[Entry, tuple[InclusionProof, ...]]:
+    """Return an entry, and one proof for each minute after it in which these witnesses cosigned."""
+    written = UncheckedLog(FIRST, START)
+    entry = written.write("note", START)
+    for minute, laptops in looks.items():
+        written.cosign(laptops, START + minute * MINUTE)
+        written.write("note", START + MINUTE)
+    return entry, written.proofs(entry)
+
+
+@for_each_row(
+    "case, looks, threshold, minute",
+    [
+        ("two on one checkpoint", {1: "alice carol"}, 2, 1),
+        ("the second of three", {5: "alice", 9: "frank", 1: "carol"}, 2, 5),
+        ("the first of three", {5: "alice", 9: "frank", 1: "carol"}, 1, 1),
+        ("the last of three", {5: "alice", 9: "frank", 1: "carol"}, 3, 9),
+        ("each witness's earliest", {7: "alice", 2: "alice", 8: "alice", 1: "carol"}, 2, 2),
+        ("a stranger is ignored", {1: "mallory alice", 4: "carol"}, 2, 4),
+        ("never before the entry's own time", {-3: "alice carol"}, 2, 0),
+    ],
+)
+def test_an_entry_is_witnessed_when_the_threshold_is_first_reached(
+    case: str, looks: dict[int, str], threshold: int, minute: int
+) -> None:
+    assert witnessed_at(*cosigned(looks), replace(LOG, threshold=threshold)) == START + minute * MINUTE, case
+
+
+@for_each_row("looks, found", [({}, 0), ({1: "alice mallory"}, 1), ({1: "alice", 2: "alice"}, 1)])
+def test_too_few_distinct_witnesses_are_refused_with_their_number(looks: dict[int, str], found: int) -> None:
+    expected = {"code": "log.witnesses", "found": found, "threshold": 2}
+    assert refusal_of(witnessed_at, *cosigned(looks), LOG) == expected
+
+
+def test_a_witness_with_a_void_key_does_not_count() -> None:
+    seen = cosigned({1: "alice carol", 6: "frank"})
+    assert witnessed_at(*seen, LOG, {key("alice/witness").id}) == START + 6 * MINUTE
+
+
+@for_each_row("changes", [{"scheme": "security-key-ed25519", "application": "ssh:"}, {"public": "?"}])
+def test_only_a_plain_ed25519_key_signs_or_cosigns(changes: dict[str, Any]) -> None:
+    seen, (alice, *others) = cosigned({1: "alice carol", 6: "frank"}), LOG.witnesses
+    witnesses = replace(alice, key=replace(alice.key, **changes)), *others
+    assert witnessed_at(*seen, replace(LOG, witnesses=witnesses)) == START + 6 * MINUTE
+    assert answer(witnessed_at, *seen, replace(LOG, key=replace(LOG.key, **changes))) == "log.proof"
+
+
+@for_each_row("other", [log("alice", by="mallory"), log("alice", origin="log.acme.example/2")])
+def test_a_checkpoint_of_another_log_proves_nothing(other: LogConfig) -> None:
+    assert answer(witnessed_at, *cosigned({1: "alice"}), other) == "log.proof"
+
+
+@for_each_row("changes", [{"index": 0}, {"inclusion": ()}, {"inclusion": (bytes(32),)}, {"checkpoint": b""}])
+def test_one_false_proof_spoils_a_good_one(changes: dict[str, Any]) -> None:
+    entry, (proof,) = cosigned({1: "alice carol"})
+    assert answer(witnessed_at, entry, [proof, replace(proof, **changes)], LOG) == "log.proof"
+
+
+def test_a_proof_is_of_one_entry() -> None:
+    entry, proofs = cosigned({1: "alice carol"})
+    assert answer(witnessed_at, replace(entry, body={}), proofs, LOG) == "log.proof"
+
+
+@for_each_row("index, size, expected", [(0, 0, OK), (-1, 0, MALFORMED), (0, 64, OK), (0, 65, MALFORMED)])
+def test_a_proof_has_an_index_and_up_to_64_hashes(index: int, size: int, expected: str) -> None:
+    assert (
+        answer(reread, InclusionProof(index=index, inclusion=(bytes(32),) * size, checkpoint=b"")) == expected
+    )

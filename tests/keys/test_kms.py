@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keys in a real Vault, and services that misbehave."""
+
+import json
+import socket
+import threading
+from base64 import b64encode
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from uuid import uuid4
+
+import pytest
+
+from quorumseal.addon_api.child_process import ask_child
+from quorumseal.errors import UserFacingError
+from quorumseal.keys import kms
+from quorumseal.keys.sources import open_key, read_public_key, resolve_source
+from quorumseal.proofs.signatures.keys import PublicKey
+from tests.harness.keys import secret
+from tests.harness.process_org import free_address
+from tests.harness.vault import TOKEN, VaultServer
+
+PUBLIC = secret("release").public
+
+
+@pytest.fixture
+def name(vault: VaultServer, monkeypatch: pytest.MonkeyPatch) -> str:
+    """Of a key that Vault does not have yet."""
+    for variable, value in vault.environment.items():
+        monkeypatch.setenv(variable, value)
+    return uuid4().hex
+
+
+def source_of(address: str, pem: str | None = None) -> str:
+    file = Path.home() / f"{uuid4().hex}.pem"
+    file.write_text(PUBLIC.to_pem().decode() if pem is None else pem)
+    return f"{address}#{file}"
+
+
+def refusal_of(source: str) -> str:
+    with pytest.raises(UserFacingError) as raised:
+        open_key(source, bytes)
+    said = json.dumps(raised.value.to_json())
+    assert TOKEN not in said
+    return said
+
+
+@contextmanager
+def impostor(monkeypatch: pytest.MonkeyPatch, answer: Callable[[socket.socket], object]) -> Iterator[None]:
+    def serve() -> None:
+        with suppress(OSError), server.accept()[0] as link:
+            link.recv(1 << 16)
+            answer(link)
+            while link.recv(1 << 16):
+                pass
+
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        monkeypatch.setenv("VAULT_ADDR", f"http://127.0.0.1:{server.getsockname()[1]}")
+        monkeypatch.setenv("VAULT_TOKEN", TOKEN)
+        threading.Thread(target=serve, daemon=True).start()
+        yield
+
+
+@pytest.mark.parametrize(
+    ("typed", "kept"),
+    [
+        ("hv:ci/1#ci.pub", "hv:ci/1#/srv/ci.pub"),
+        ("awskms:alias/ci#/etc/a#b.pem", "awskms:alias/ci#/etc/a#b.pem"),
+        ("./hv:ci", "/srv/hv:ci"),
+    ],
+)
+def test_the_public_half_is_found_from_any_folder(typed: str, kept: str) -> None:
+    assert resolve_source(typed, Path("/srv")) == kept == resolve_source(kept, Path("/other"))
+
+
+def test_the_public_half_is_read_without_the_service() -> None:
+    assert read_public_key(source_of("gcpkms:projects/acme/none")) == PUBLIC
+
+
+@pytest.mark.parametrize("address", ["hv:ci", "hv:ci/0", "hv:ci/latest", "hv:../../sys/seal/1", "awskms:"])
+def test_an_address_names_one_key_for_good(address: str) -> None:
+    assert "Write it like" in refusal_of(source_of(address))
+
+
+def test_a_source_needs_a_file_with_a_public_key() -> None:
+    assert "Write it like" in refusal_of(resolve_source("hv:ci/1", Path()))
+    assert "holds no public Ed25519 or P-256 key" in refusal_of(source_of("hv:ci/1", "null"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["ecdsa-p256", "ed25519"])
+def test_the_named_version_signs_also_after_a_rotation_in_vault(
+    vault: VaultServer, name: str, kind: str
+) -> None:
+    pem = vault.make_key(name, kind)
+    key = open_key(source_of(f"hv:{name}/1", pem), bytes)
+    vault.rotate(name)
+    for message in b"", b"two\nlines" * 20_000:
+        PublicKey.from_pem(pem).verify(key.sign(message), message)
+    vault.call("POST", f"transit/keys/{name}/config", min_encryption_version=2)
+    with pytest.raises(UserFacingError, match="has retired that version"):
+        key.sign(b"retired")
+
+
+@pytest.mark.slow
+def test_each_answer_is_verified_so_a_replaced_key_signs_nothing(vault: VaultServer, name: str) -> None:
+    source = source_of(f"hv:{name}/1", vault.make_key(name))
+    key = open_key(source, bytes)
+    vault.call("POST", f"transit/keys/{name}/config", deletion_allowed=True)
+    vault.call("DELETE", f"transit/keys/{name}")
+    with pytest.raises(UserFacingError, match="has no such key"):
+        key.sign(b"release")
+    vault.make_key(name)
+    with pytest.raises(UserFacingError, match="answers with another key than that in"):
+        key.sign(b"release")
+
+
+@pytest.mark.slow
+def test_a_running_program_outlasts_a_seal_and_takes_a_renewed_token(
+    vault: VaultServer, name: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("VAULT_TOKEN")
+    (token := Path.home() / ".vault-token").write_text(TOKEN)
+    key = open_key(source_of(f"hv:{name}/1", vault.make_key(name)), bytes)
+    with vault.sealed(), pytest.raises(UserFacingError, match="is sealed"):
+        key.sign(b"release")
+    token.write_text("expired")
+    with pytest.raises(UserFacingError, match="does not let this machine sign"):
+        key.sign(b"release")
+    token.write_text(TOKEN)
+    key.public.verify(key.sign(b"release"), b"release")
+
+
+@pytest.mark.slow
+def test_a_service_that_is_away_is_said_to_be(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("VAULT_ADDR", f"http://alice:{TOKEN}@{free_address()}")
+    assert "cannot be reached" in refusal_of(source_of("hv:ci/1"))
+
+
+@pytest.mark.slow
+def test_a_service_that_hangs_is_left(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(kms, "MAX_ANSWER_SECONDS", 1.0)
+    with impostor(monkeypatch, lambda _: None):
+        assert "has not answered in time" in refusal_of(source_of("hv:ci/1"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("status", "body", "said"),
+    [
+        (502, {"errors": [f"bad token {TOKEN}"]}, "did not sign: BadGateway"),
+        (200, {"data": {"signature": f"vault:v1:{b64encode(bytes(1 << 20)).decode()}"}}, "another key"),
+    ],
+    ids=["it repeats the token", "a signature of a megabyte"],
+)
+def test_no_word_of_a_service_is_shown(
+    monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], status: int, body: object, said: str
+) -> None:
+    text = json.dumps(body)
+    head = f"HTTP/1.1 {status} No\r\nContent-Type: application/json\r\nContent-Length: {len(text)}\r\n\r\n"
+    with impostor(monkeypatch, lambda link: link.sendall((head + text).encode())):
+        assert said in refusal_of(source_of("hv:ci/1"))
+    assert capfd.readouterr() == ("", "")
+
+
+@pytest.mark.slow
+def test_a_missing_library_is_named() -> None:
+    assert "Install securesystemslib[azurekms]" in refusal_of(source_of("azurekms://acme.example/keys/ci/1"))
+
+
+def test_a_child_that_reads_hostile_bytes_gets_no_login(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "spy.py").write_text("import os; print(os.environ)")
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    for variable in "VAULT_TOKEN", "AWS_SECRET_ACCESS_KEY", "AZURE_CLIENT_SECRET":
+        monkeypatch.setenv(variable, TOKEN)
+    seen = ask_child("spy", b"", max_bytes=1 << 20, max_seconds=60).decode()
+    assert ("PYTHONPATH" in seen, TOKEN in seen) == (True, False)

@@ -1,0 +1,131 @@
+# SPDX-License-Identifier: Apache-2.0
+# ruff: noqa: T201 - a program, which prints
+"""Run tests/kernel against mutants of the kernel; fail unless tests kill 95 % of those that import.
+
+No file is changed.  Each mutant lives in a forked process, which ends at the first failure.  The tests are
+called without pytest, whose start would take longer than most mutants live.
+"""
+
+import argparse
+import ast
+import inspect
+import os
+import random
+import signal
+import sys
+from collections import Counter
+from contextlib import nullcontext
+from enum import IntEnum
+from importlib import import_module
+from importlib.machinery import SourceFileLoader
+from pathlib import Path
+from types import CodeType, SimpleNamespace
+from typing import Final
+from unittest.mock import patch
+
+import pytest
+
+from quorumseal.errors import QuorumsealError
+from tests.mutation.mutants import Mutant, find_mutants
+
+PROJECT: Final = Path(__file__).parents[2]
+SAMPLE, MAX_PROCESSOR_SECONDS = 40, 30
+MIN_KILLED, MIN_KILLED_OF_SAMPLE = 0.95, 0.85
+"""By chance alone, a sample would often fall below the first."""
+
+
+class MutantResult(IntEnum):
+    """As an exit code."""
+
+    SURVIVED = 0
+    KILLED = 10
+    """A test got another answer than it expects."""
+    CRASHED = 11
+    """A test met an exception that is no refusal.  That kills, too, but says less about the test."""
+    FAILED_AT_IMPORT = 12
+    TIMED_OUT = -signal.SIGPROF
+
+
+def run_tests(module: Path) -> MutantResult:
+    """Run the module's own tests first."""
+    files = sorted(PROJECT.glob("tests/kernel/test_*.py"))
+    for file in sorted(files, key=lambda each: each.name != f"test_{module.name}"):
+        try:
+            tests = vars(import_module(f"tests.kernel.{file.stem}"))
+        except Exception:
+            return MutantResult.FAILED_AT_IMPORT
+        for test in (each for name, each in tests.items() if name.startswith("test_")):
+            is_table = "subtests" in inspect.signature(test).parameters
+            try:
+                test(SimpleNamespace(test=nullcontext)) if is_table else test()
+            except (AssertionError, QuorumsealError, pytest.fail.Exception):
+                return MutantResult.KILLED
+            except Exception:
+                return MutantResult.CRASHED
+    return MutantResult.SURVIVED
+
+
+def try_in_child(module: Path, tree: ast.Module, mutant: Mutant | None) -> MutantResult:
+    if child := os.fork():
+        return MutantResult(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+    signal.setitimer(signal.ITIMER_PROF, MAX_PROCESSOR_SECONDS)
+    code = compile(ast.unparse(mutant.plant(tree) if mutant else tree), module, "exec")
+    usual = SourceFileLoader.get_code
+
+    def get_code(loader: SourceFileLoader, name: str) -> CodeType | None:
+        return code if name == f"quorumseal.kernel.{module.stem}" else usual(loader, name)
+
+    with patch.object(SourceFileLoader, "get_code", get_code):
+        os._exit(run_tests(module))
+
+
+def import_all_but_the_kernel() -> None:
+    """So that no child has to."""
+    for file in PROJECT.glob("tests/kernel/test_*.py"):
+        import_module(f"tests.kernel.{file.stem}")
+    for name in [
+        each
+        for each in sys.modules
+        if each.startswith(("quorumseal.kernel", "tests.kernel", "tests.harness"))
+    ]:
+        del sys.modules[name]
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="scripts/mutate", description=__doc__)
+    parser.add_argument("modules", nargs="*", default=["*"], help="such as tally; by default all")
+    parser.add_argument("--deep", action="store_true", help=f"try every mutant, not a sample of {SAMPLE}")
+    parser.add_argument("--seed", type=int, default=0, help="of the sample")
+    options = parser.parse_args()
+    modules = sorted(
+        path for name in options.modules for path in PROJECT.glob(f"quorumseal/kernel/{name}.py")
+    )
+    trees = {module: ast.parse(module.read_bytes()) for module in modules}
+    found = [(module, mutant) for module, tree in trees.items() for mutant in find_mutants(tree)]
+    if not found:
+        parser.error("the kernel has no such module")
+    chosen = found if options.deep else random.Random(options.seed).sample(found, min(SAMPLE, len(found)))
+
+    import_all_but_the_kernel()
+    if try_in_child(modules[0], trees[modules[0]], None) is not MutantResult.SURVIVED:
+        sys.exit("tests/kernel fails without any mutant, or a test there takes a fixture")
+    fates = Counter[MutantResult]()
+    for module, mutant in chosen:
+        fate = try_in_child(module, trees[module], mutant)
+        fates[fate] += 1
+        if fate not in (MutantResult.KILLED, MutantResult.CRASHED):
+            print(f"{fate.name.lower()} {module.name}:{mutant}", flush=True)
+
+    killed = (fates[MutantResult.KILLED] + fates[MutantResult.CRASHED]) / max(
+        1, len(chosen) - fates[MutantResult.FAILED_AT_IMPORT]
+    )
+    print(
+        f"{len(chosen)} of {len(found)} mutants:",
+        ", ".join(f"{fates[each]} {each.name.lower()}" for each in MutantResult),
+    )
+    print(f"tests killed {killed:.1%} of those that import")
+    return 0 if killed >= (MIN_KILLED if options.deep else MIN_KILLED_OF_SAMPLE) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

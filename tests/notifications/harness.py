@@ -1,0 +1,189 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An office with a courier on its own clock, and real receivers on loopback."""
+
+import socket
+import ssl
+import threading
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from datetime import datetime, timedelta
+from email import message_from_bytes, policy
+from email.message import EmailMessage
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any, cast
+
+from aiosmtpd.controller import Controller
+from aiosmtpd.smtp import AuthResult, Envelope
+
+from quorumseal.addon_api.log_subscribers import SubscriberHost
+from quorumseal.errors import UserFacingError
+from quorumseal.rules.attachments import Attachment
+from quorumseal.rules.log_store import LogHistory, StoredEntry
+from quorumseal.rules.proposals import Proposal
+from quorumseal.rules.state import LogState
+from quorumseal_addons.notifications.dispatcher import ChannelDispatcher
+from quorumseal_addons.notifications.notification import DeliveryError, Message
+from quorumseal_addons.notifications.settings import NotificationSettings
+from tests.harness.org_with_findings import OrgWithFindings
+
+EVERYBODY = "alice audit bob carol dan rita"
+
+
+class FakeChannel:
+    """A channel that takes all, unless it is told not to."""
+
+    def __init__(self) -> None:
+        self.messages, self.full, self.unknown = list[Message](), set[str](), {"ci"}
+        self.is_down, self.is_personal = False, True
+
+    def reaches(self, name: str) -> bool:
+        return name not in self.unknown
+
+    def group(self, names: Sequence[str]) -> Iterable[tuple[str, ...]]:
+        return [(each,) for each in names]
+
+    def deliver(self, message: Message, *, at: datetime) -> None:  # noqa: ARG002
+        if self.is_down or message.to[0] in self.full:
+            raise DeliveryError("it refuses", is_down=self.is_down)
+        self.messages.append(message)
+
+
+class NotificationHarness(OrgWithFindings):
+    """It is its courier's host."""
+
+    def __init__(self, *, is_on: bool = True, **changes: Any) -> None:
+        super().__init__(**changes)
+        self.inbox, self.proposed, self.has_room = FakeChannel(), list[Proposal](), True
+        self.host = FakeHost(self)
+        self.restart()
+        if is_on:
+            self.told()
+
+    def restart(self) -> None:
+        settings = NotificationSettings(channels={"inbox": self.inbox}, pages="https://releases.acme.example")
+        self.courier = ChannelDispatcher(cast(SubscriberHost, self.host), settings, "inbox")
+
+    def told(self, after: timedelta = timedelta(0)) -> dict[str, str]:
+        """Let time pass, and return the new subjects with their recipients."""
+        self.wait(after)
+        self.inbox.messages.clear()
+        while self.courier.work():
+            pass
+        subjects = {each.subject for each in self.inbox.messages}
+        return {
+            subject: " ".join(sorted(each.to[0] for each in self.inbox.messages if each.subject == subject))
+            for subject in subjects
+        }
+
+    def message(self, name: str) -> Message:
+        (found,) = (each for each in self.inbox.messages if name in each.to)
+        return found
+
+
+class FakeHost:
+    """What a courier uses of its coordinator."""
+
+    def __init__(self, office: NotificationHarness) -> None:
+        self.office, self.is_serving = office, True
+        self.papers, self.troubles = dict[str, bytes](), dict[str, str]()
+
+    def now(self) -> datetime:
+        return self.office.now
+
+    @contextmanager
+    def log(self) -> Iterator[tuple[LogState, LogHistory]]:
+        yield self.office.state, self.office.store
+
+    def entries(self, start: int, **_: float) -> Sequence[StoredEntry]:
+        return self.office.store.entries[start:] if self.is_serving else ()
+
+    def attachments(self, _: Collection[str]) -> Mapping[str, Attachment]:
+        return self.office.attachments
+
+    def proposals(self) -> Sequence[Proposal]:
+        return self.office.proposed
+
+    def has_published(self, _: str) -> bool:
+        return self.office.has_room
+
+    def recall(self, _: str, name: str) -> bytes | None:
+        return self.papers.get(name)
+
+    def remember(self, _: str, name: str, data: bytes) -> None:
+        self.papers[name] = data
+
+    def report(self, _: str, about: str, trouble: UserFacingError | None) -> bool:
+        self.troubles.pop(about, None)
+        if trouble is not None:
+            assert "has failed" not in trouble.reason, "a defect"
+            self.troubles[about] = trouble.reason
+        return False
+
+
+class WebReceiver(ThreadingHTTPServer):
+    """It answers with its status; with None it drips for ever."""
+
+    def __init__(self, status: int | None) -> None:
+        super().__init__(("127.0.0.1", 0), _Handler)
+        self.status, self.is_over = status, threading.Event()
+        self.got = list[tuple[dict[str, str], bytes]]()
+        self.url = f"http://127.0.0.1:{self.server_address[1]}/secret-path"
+
+    def handle_error(self, *_: object) -> None:
+        """The caller has hung up."""
+
+
+class _Handler(BaseHTTPRequestHandler):
+    server: WebReceiver
+
+    def do_POST(self) -> None:
+        self.server.got.append((dict(self.headers), self.rfile.read(int(self.headers["Content-Length"]))))
+        while self.server.status is None and not self.server.is_over.wait(0.05):
+            self.wfile.write(b" ")
+        self.wfile.write(b"HTTP/1.1 %d X\r\nLocation: /elsewhere\r\n\r\n" % (self.server.status or 200))
+
+
+@contextmanager
+def web_receiver(status: int | None = 204) -> Iterator[WebReceiver]:
+    with WebReceiver(status) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        try:
+            yield server
+        finally:
+            server.is_over.set()
+            server.shutdown()
+
+
+class MailReceiver:
+    """What aiosmtpd has taken."""
+
+    def __init__(self) -> None:
+        with socket.create_server(("127.0.0.1", 0)) as free:
+            self.port: int = free.getsockname()[1]
+        self.mails, self.answer = list[EmailMessage](), "250 OK"
+
+    async def handle_DATA(self, _: object, __: object, envelope: Envelope) -> str:  # noqa: N802
+        self.mails.append(message_from_bytes(envelope.original_content or b"", policy=policy.default))
+        return self.answer
+
+
+@contextmanager
+def mail_receiver(security: str = "plain", tls: ssl.SSLContext | None = None) -> Iterator[MailReceiver]:
+    """With TLS it wants the password ``hunter2``."""
+    receiver = MailReceiver()
+    controller = Controller(
+        receiver,
+        hostname="127.0.0.1",
+        port=receiver.port,
+        server_hostname="mail.acme.example",
+        ssl_context=tls if security == "tls" else None,
+        tls_context=tls if security == "starttls" else None,
+        authenticator=lambda *given: AuthResult(success=given[-1].password == b"hunter2", handled=False),
+        auth_required=security == "starttls",
+        auth_require_tls=security != "tls",
+    )
+    controller.start()
+    try:
+        yield receiver
+    finally:
+        controller.stop()

@@ -1,0 +1,42 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An ``InMemoryOrg`` with a release key for widget, and the machine that keeps it."""
+
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.keys import PrivateKey
+from quorumseal_addons.release_key.signatures import files_of, messages_of
+from quorumseal_addons.release_key.signing_host import answer, begin_memory
+from quorumseal_addons.release_key.signing_protocol import SignRequest
+from tests.harness.documents import START, names, subject
+from tests.harness.in_memory_org import POLICY, InMemoryOrg
+from tests.harness.keys import key, secret
+
+IMAGE = replace(subject("widget-image", b"manifest"), uri="oci://registry.acme.example/widget:1.0")
+RULES = tuple(replace(each, products=names("widget gadget")) for each in POLICY.rules)
+
+
+def listing(label: str = "release", products: str = "widget") -> tuple[ReleaseKey, ...]:
+    return (ReleaseKey(key=key(label), products=names(products)),)
+
+
+class ReleaseKeyHarness:
+    def __init__(self, folder: Path, label: str = "release", *, at: datetime = START, **changes: Any) -> None:
+        self.office = InMemoryOrg(at=at, release_keys=listing(label), rules=RULES, **changes)
+        self.folder = folder
+        self.key: PrivateKey = secret(label)
+        begin_memory(folder, self.office.trust)
+
+    def question(self, asked: Request) -> SignRequest:
+        return SignRequest(bundle=self.office.bundle(asked), status=self.office.status_file())
+
+    def sign(self, question: SignRequest) -> tuple[bytes, ...]:
+        return answer(question, self.folder, self.key, at=self.office.now).signatures
+
+    def files(self, asked: Request) -> dict[str, bytes]:
+        made = zip(messages_of("acme", asked, self.key.public), self.sign(self.question(asked)), strict=True)
+        return files_of("acme", asked, self.key.public, dict(made))

@@ -1,0 +1,87 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The example script with its keys, a build, and the stock verifiers.  Any ``PackageFormat`` may be brought here."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from pathlib import Path
+
+from tests.harness.process_org import CommandResult
+from tests.release_key.platform_signing.formats import PackageFormat
+
+EXAMPLE = Path(__file__).resolve().parents[3] / "docs/examples/sign"
+
+
+def find_missing(formats: Sequence[PackageFormat]) -> list[str]:
+    return sorted({name for each in formats for name in each.programs.split() if not shutil.which(name)})
+
+
+class SigningHarness:
+    """Its folders are ``signing``, ``build``, ``dist``, and at last ``signed``."""
+
+    def __init__(self, folder: Path, environment: Mapping[str, str]) -> None:
+        self.folder = folder
+        for name in ("signing", "build", "dist", "signed", "home"):
+            (folder / name).mkdir()
+        shutil.copy(EXAMPLE, folder / "signing")
+        self.environment = {
+            "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+            "HOME": str(folder / "home"),
+            "TMPDIR": str(folder / "home"),
+            "LC_ALL": "C.UTF-8",
+            "SOFTHSM2_CONF": str(folder / "signing/softhsm.conf"),
+            **environment,
+        }
+
+    def attempt(self, lines: str, where: str = ".") -> CommandResult:
+        done = subprocess.run(
+            ["sh", "-ec", lines],
+            cwd=self.folder / where,
+            env=self.environment,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            errors="replace",
+            check=False,
+        )
+        return CommandResult(done.returncode, done.stdout, done.stderr)
+
+    def run(self, lines: str, where: str = ".") -> CommandResult:
+        answer = self.attempt(lines, where)
+        assert answer.exit == 0, f"{lines}\n{answer.out}{answer.err}"
+        return answer
+
+    def prepare(self, formats: Sequence[PackageFormat]) -> None:
+        for lines in dict.fromkeys(lines for each in formats for lines in each.keys):
+            self.run(lines, "signing")
+        for each in formats:
+            self.run(each.build, "build")
+
+    def check_verifier(self, kind: PackageFormat) -> None:
+        """It accepts what is in ``signed``, and refuses what is in ``dist`` for want of a signature."""
+        self.run(kind.verify, "signed")
+        self.check_unsigned(kind)
+
+    def check_unsigned(self, kind: PackageFormat) -> None:
+        refused = self.attempt(kind.verify, "dist")
+        assert refused.exit != 0, f"{kind.name} passes unsigned: {refused.text}"
+        assert re.search(kind.unsigned, refused.text), f"{kind.name}: {refused.text}"
+
+
+@contextmanager
+def open_workshop(**environment: str) -> Iterator[SigningHarness]:
+    """Yield an empty one, and leave no agent of gpg behind."""
+    # By this mark the gate finds what was left running.
+    mark = {name: value for name, value in os.environ.items() if name == "QUORUMSEAL_GATE"}
+    with tempfile.TemporaryDirectory() as folder:  # short: gpg's socket has room for a hundred letters
+        try:
+            yield SigningHarness(Path(folder), mark | environment)
+        finally:
+            for keyring in Path(folder).rglob("pubring.kbx"):
+                home = os.environ | {"GNUPGHOME": str(keyring.parent)}
+                subprocess.run(["gpgconf", "--kill", "all"], env=home, check=False)

@@ -1,0 +1,88 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An organisation releases what a workshop has built, and ``release-key sign --by`` is asked for it."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from quorumseal.frozen import replace
+from quorumseal.governance.policy_config import plan_of
+from quorumseal.governance.policy_file_reader import read_plan
+from quorumseal.governance.policy_file_writer import write_plan
+from quorumseal.kernel.documents import Subject, read_file, write_file
+from quorumseal.kernel.verifier import Bundle
+from quorumseal.rules.policies import load_policy
+from quorumseal_addons.release_key.signing_host import adopt_policy
+from tests.harness.documents import MINUTE, subject
+from tests.harness.grpc_org import now
+from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg
+from tests.harness.process_org import CommandResult
+from tests.release_key.harness import RULES
+from tests.release_key.platform_signing.harness import SigningHarness
+
+_PLAN = write_plan(plan_of(ROOT, replace(POLICY, rules=RULES)))
+_NOTING = '#!/bin/sh\necho "$1" >>"$0.started"\nexec "${0%/*}/signing/sign" "$1"\n'
+
+
+class Releases:
+    """Each has all files of ``dist``, and these images."""
+
+    def __init__(self, workshop: SigningHarness, images: Sequence[Subject] = ()) -> None:
+        self.workshop, self.folder = workshop, workshop.folder
+        (self.folder / "noting").write_text(_NOTING)
+        (self.folder / "noting").chmod(0o700)
+        (self.folder / "trust.json").write_bytes(write_file(InMemoryOrg().trust))
+        made = workshop.run("quorumseal release-key create --product widget --trust trust.json --json").json
+        listed = read_plan(_PLAN + made["release_key"]["policy"]).release_keys
+        self.office = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=listed, rules=RULES)
+        signed_policy = load_policy(self.office.store, self.office.state.policy.digest).signed
+        adopt_policy(signed_policy, self.folder / "quorumseal-release-key")  # The coordinator would send it.
+        dist = self.folder / "dist"
+        self.files = sorted(each.relative_to(dist).as_posix() for each in dist.rglob("*") if each.is_file())
+        built = [subject(name, (dist / name).read_bytes()) for name in self.files]
+        self.artifacts = tuple(sorted([*built, *images], key=lambda each: each.name))
+        self.bundle = self._release("1.0")
+
+    def sign(self) -> None:
+        """Fill ``signed``, and see that ``verify`` takes all of it."""
+        answer = self._ask(self.bundle)
+        assert answer.exit == 0, answer.text + (self.folder / "quorumseal-release-key/signed.log").read_text()
+        assert len(self._take_started()) == len(self.artifacts)
+        self.workshop.run("tar -x -f answer.tar -C signed")
+        self.workshop.run("quorumseal verify signed --signed-copies --trust trust.json --version 1.0")
+
+    def check_refusals(self) -> None:
+        """It ends with the revocation, so sign first."""
+        whole = read_file(self.bundle, Bundle)
+        request, first, _, commit = whole.entries
+        short = replace(whole, entries=(request, first, replace(commit, previous=first.digest)))
+        self._check_refused("quorum.short", write_file(short))
+        self.workshop.run(f"cp -r dist changed; printf x >>'changed/{self.files[-1]}'")
+        self._check_refused("artifact.other", self.bundle, "changed")
+        self._check_refused("release_key.product", self._release("1.0", product="gadget"))
+        self._check_refused("release.provisional", self._release("1.1", action="break-glass"))
+        self._release("1.0", action="revoke")
+        self._check_refused("release.revoked", self.bundle)
+
+    def _release(self, version: str, **changes: Any) -> bytes:
+        return self.office.bundle(self.office.release(version, artifacts=self.artifacts, **changes))
+
+    def _ask(self, bundle: bytes, files: str = "dist") -> CommandResult:
+        (self.folder / "widget@1.0.quorumseal.json").write_bytes(bundle)
+        (self.folder / "status.json").write_bytes(self.office.status_file())
+        return self.workshop.attempt(
+            f"tar -c --sort=name widget@1.0.quorumseal.json status.json -C {files} . |"
+            " quorumseal release-key sign quorumseal-release-key --by ./noting >answer.tar"
+        )
+
+    def _check_refused(self, code: str, bundle: bytes, files: str = "dist") -> None:
+        refused = self._ask(bundle, files)
+        assert (refused.exit != 0, f"[{code}]" in refused.err) == (True, True), f"{code}: {refused.text}"
+        assert self._take_started() == [], code
+        assert (self.folder / "answer.tar").read_bytes() == b"", code
+
+    def _take_started(self) -> list[str]:
+        """Return the script's arguments since the last look."""
+        notes = self.folder / "noting.started"
+        started = notes.read_text().splitlines() if notes.exists() else []
+        notes.unlink(missing_ok=True)
+        return started

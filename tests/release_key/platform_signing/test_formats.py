@@ -1,0 +1,22 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``docs/examples/sign`` with the real signers and verifiers."""
+
+import pytest
+
+from tests.release_key.platform_signing.formats import FORMATS
+from tests.release_key.platform_signing.harness import find_missing, open_workshop
+from tests.release_key.platform_signing.releases import Releases
+
+
+@pytest.mark.slow
+def test_stock_verifiers_accept_what_a_quorum_approved_and_no_signer_starts_for_anything_else() -> None:
+    """One test, since each worker of the gate would make a shared fixture anew."""
+    if missing := find_missing(FORMATS):
+        pytest.skip(f"native signatures, for want of {', '.join(missing)}")
+    with open_workshop() as workshop:
+        workshop.prepare(FORMATS)
+        releases = Releases(workshop)
+        releases.sign()
+        for each in FORMATS:
+            workshop.check_verifier(each)
+        releases.check_refusals()

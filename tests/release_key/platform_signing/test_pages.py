@@ -1,0 +1,151 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The pages in ``docs/manuals/shipping``, command by command, among real processes."""
+
+import re
+import shlex
+import shutil
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import pytest
+
+from tests.conftest import DEEP
+from tests.harness.process_org import OPERATOR, ProcessOrg, gather
+from tests.release_key.platform_signing.formats import FORMATS, windows_program
+from tests.release_key.platform_signing.harness import EXAMPLE, SigningHarness, open_workshop
+from tests.release_key.platform_signing.services import REGISTRY, serving
+
+PAGES = EXAMPLE.parents[1] / "manuals/shipping"
+BUILDS = {each.name: each.build for each in FORMATS}
+DEB = """mkdir -p deb/DEBIAN; printf '%s\\n' 'Package: widget' 'Version: 1.0' 'Architecture: all' \\
+    'Maintainer: acme' 'Description: widget' >deb/DEBIAN/control; dpkg-deb --build deb ../dist"""
+_MORE = {"quorumseal policy": " --yes", "helm push": " --plain-http", "helm pull": " --plain-http"}
+"""Nobody sits at a terminal here, and the registry has no certificate."""
+pytestmark = pytest.mark.slow
+deep = pytest.mark.skipif(not DEEP, reason="only with --deep: test_formats.py has their signers")
+
+
+def commands_of(page: str) -> list[list[str]]:
+    """Return the commands of each block."""
+    blocks = re.findall(r"(?s)```sh\n(.*?)\n```", (PAGES / page).read_text())
+    return [re.split(r"(?<!\|)\n", each) for each in blocks]
+
+
+class Reader:
+    """alice, who types what a page says; bob and carol do what its comments ask of others."""
+
+    def __init__(self, workshop: SigningHarness, team: ProcessOrg) -> None:
+        self.workshop, self.team, self.folder = workshop, team, workshop.folder
+        self._variables = ""
+        editor = self.folder / "editor"
+        editor.write_text(f'#!/bin/sh\ncat {self.folder}/copied >>"$1"\n')
+        editor.chmod(0o700)
+        home = str(team.machine("alice"))
+        workshop.environment |= {"HOME": home, "EDITOR": str(editor), "CHECKOUT": str(EXAMPLE.parents[2])}
+
+    def type(self, *commands: str) -> None:
+        for command in commands:
+            line = command.partition("     #")[0]
+            if line == "quorumseal policy sign":
+                self.team.sign_proposal("bob")
+            elif re.fullmatch(r"\w+='.*'", line):
+                self._variables += f"{line}\n"
+            elif line.startswith("quorumseal start"):
+                self._release(line)
+            else:
+                shown = self.workshop.run(
+                    self._variables
+                    + line
+                    + ("" if "policy show" in line else _MORE.get(" ".join(line.split()[:2]), ""))
+                ).out
+                if "release-key create" in line:
+                    self._hand_out(shown)
+
+    def _hand_out(self, instructions: str) -> None:
+        """Add the operator's lines to the settings, and keep the root's lines for ``policy edit``."""
+        _, settings, policy, *_ = (part.splitlines() for part in instructions.split("\n\n"))
+        with (self.team.machine(OPERATOR) / "quorumseal-coordinator/coordinator.toml").open("a") as file:
+            file.write("\n".join(["", *settings[-2:]]))
+        (self.folder / "copied").write_text("\n".join(policy[-3:]))
+
+    def _release(self, line: str) -> None:
+        """A first program brings warnings, and an rpm an alarm; the screen says how to go on."""
+        asked = self.workshop.attempt(f"{line} --yes")
+        despite = asked.err.partition(" --yes --despite")[2].strip() if asked.exit else ""
+        options = f"--yes --despite {despite}" if despite else "--yes"
+        options = options.replace("TEXT", "'I have built it myself, from the tag.'")
+        if asked.exit:
+            self.workshop.run(f"{line} {options}")
+        release, files = shlex.split(line)[2:4]
+        for name in ("bob", "carol"):
+            self.team.run(name, f"approve {release} {self.folder / files} {options}")
+
+    def follow(self, page: str, *builds: str) -> None:
+        """Begin with what its first sentence presumes."""
+        self.type(*commands_of("windows.md")[0][:3])
+        shutil.copy(EXAMPLE, self.folder)
+        for lines in builds:
+            self.workshop.run(lines, "build")
+        commands = [each for block in commands_of(page) for each in block]
+        if not any(each.startswith("quorumseal start") for each in commands):
+            self.type("quorumseal start widget@1.0 dist")
+        self.type(*commands)
+
+
+@contextmanager
+def reading(programs: str) -> Iterator[Reader]:
+    if missing := [each for each in programs.split() if not shutil.which(each)]:
+        pytest.skip(f"a page, for want of {', '.join(missing)}")
+    with open_workshop() as workshop, gather(workshop.folder / "home") as team:
+        (workshop.folder / "signed").rmdir()
+        yield Reader(workshop, team.found())
+
+
+def test_a_newcomer_gets_a_signed_exe_out_of_an_approved_release_in_seven_commands() -> None:
+    signing, checking = commands_of("windows.md")
+    assert len(signing) == 7
+    with reading("osslsigncode openssl") as alice:
+        (alice.folder / "dist/widget.exe").write_bytes(windows_program())
+        alice.type("quorumseal start widget@1.0 dist", *signing, *checking)
+
+
+@deep
+def test_the_page_for_java_and_android_works() -> None:
+    token = """mkdir tokens; echo "directories.tokendir = $PWD/tokens" >"$SOFTHSM2_CONF"
+        echo 73915482 >../pin
+        softhsm2-util --init-token --free --label acme --pin 73915482 --so-pin 654321"""
+    with reading("jarsigner apksigner aapt softhsm2-util") as alice:
+        alice.follow("java.md", token, BUILDS["JAR"], BUILDS["APK"])
+
+
+@deep
+def test_by_the_page_for_rpm_and_deb_both_apt_and_dnf_take_the_package() -> None:
+    with reading("rpmsign createrepo_c dnf apt-ftparchive gpg") as alice:
+        alice.follow("linux.md", BUILDS["RPM"], DEB)
+        alice.workshop.run("""mkdir -p root/etc/apt root/var/lib/apt/lists/partial
+            echo "deb [signed-by=$PWD/acme.asc] file:$PWD/signed ./" >root/etc/apt/sources.list
+            echo "Dir \\"$PWD/root\\"; APT::Sandbox::User \\"$(id -un)\\";" >apt.conf
+            export APT_CONFIG=apt.conf; apt-get update --error-on=any; apt-get download widget
+            dnf -y --installroot "$PWD/root" --releasever 1 --repofrompath "acme,$PWD/signed" \\
+                --setopt acme.gpgcheck=1 --setopt acme.repo_gpgcheck=1 \\
+                --setopt "acme.gpgkey=file://$PWD/acme.asc" install widget
+        """)
+
+
+@deep
+def test_the_page_for_helm_and_images_works() -> None:
+    image = 'tar -cf layer.tar widget; crane append --oci-empty-base -f layer.tar -t "$REGISTRY/widget:1.0"'
+    with reading("helm gpg crane notation") as alice, serving(REGISTRY, alice.workshop):
+        environment = alice.workshop.environment
+        environment["REGISTRY"] = f"localhost:{environment['REGISTRY']}"
+        alice.team.allow_registry(environment["REGISTRY"], "bob", "carol")
+        alice.follow("helm.md", BUILDS["Helm"], image)
+        assert "notary.signature" in alice.workshop.run('notation list "$REGISTRY/widget:1.0"').out
+
+
+@deep
+def test_the_page_for_git_tags_works() -> None:
+    clone = """git config --global user.name alice; git config --global user.email alice@acme.example
+        git init ../source; git -C ../source commit --allow-empty -m first"""
+    with reading("git ssh-keygen") as alice:
+        alice.follow("git.md", clone)

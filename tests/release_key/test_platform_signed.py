@@ -1,0 +1,452 @@
+# SPDX-License-Identifier: Apache-2.0
+"""``release-key sign --by`` and ``verify --signed-copies``.  The attacker owns the pipeline, or a mirror."""
+
+import fcntl
+import gzip
+import io
+import subprocess
+import sys
+import tarfile
+from collections.abc import Callable, Iterable, Sequence
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+import quorumseal
+from quorumseal.cli.main import main
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import read_file, write_file
+from quorumseal.kernel.policy import ReleaseKey, Root
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Request
+from quorumseal.kernel.verifier import Bundle
+from quorumseal.keys.sources import create_key_file
+from quorumseal.proofs.signatures.keys import PublicKey
+from quorumseal_addons.release_key.platform_signing import archive, script, unpacker
+from quorumseal_addons.release_key.platform_signing.signing import sign_copies
+from quorumseal_addons.release_key.platform_signing.statement import write_statement
+from quorumseal_addons.release_key.signing_host import begin_memory, open_question
+from quorumseal_addons.release_key.signing_protocol import SignRequest
+from tests.harness.documents import MINUTE, names, need, revoked_keys, signer, subject
+from tests.harness.grpc_org import now
+from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg
+from tests.harness.keys import secret
+from tests.harness.process_org import CommandResult
+from tests.release_key.harness import IMAGE, RULES, listing
+
+FILES = {"widget.exe": b"MZ", "docs/read me (1).txt": b"Hello"}
+BUNDLE, STATEMENT = "widget@1.0.quorumseal.json", "widget@1.0.signed-copies.json"
+SIGNS = 'case $1 in *.exe) printf +signed >>"$1" ;; *.txt) echo sig >"$1.asc" ;; esac'
+VERIFY = "verify signed --trust trust.json --signed-copies"
+EXAMPLE = Path(__file__).resolve().parents[2] / "docs/examples/ci/github-signed-release.yml"
+Member = tuple[str | tarfile.TarInfo, bytes]
+
+
+def tar_of(members: Iterable[Member]) -> bytes:
+    with tarfile.open(fileobj=(data := io.BytesIO()), mode="w") as packed:
+        for name, content in members:
+            member = tarfile.TarInfo(name) if isinstance(name, str) else name
+            member.size = len(content)
+            packed.addfile(member, io.BytesIO(content))
+    return data.getvalue()
+
+
+def special(name: str, kind: bytes) -> Member:
+    member = tarfile.TarInfo(name)
+    member.type, member.linkname = kind, "/etc/passwd"
+    return member, b""
+
+
+class Site:
+    """An organisation, its release key's machine and a consumer, all in the present folder."""
+
+    def __init__(self, capture: pytest.CaptureFixture[str]) -> None:
+        self.capture, self.key = capture, secret("release")
+        self.office = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=listing(), rules=RULES)
+        self.pin_active_policy()
+        Path("trust.json").write_bytes(write_file(self.office.trust))
+        self.write_script(SIGNS)
+
+    def pin_active_policy(self) -> None:
+        """Put the machine in the state that it has after the coordinator has sent the policy."""
+        begin_memory(Path(), replace(self.office.trust, oldest_policy=self.office.state.policy.digest))
+
+    def write_script(self, body: str) -> None:
+        Path("sign").write_text(f'#!/bin/sh\necho "$1" >>started\n{body}\n')
+        Path("sign").chmod(0o700)
+
+    def list_key_file(self) -> PublicKey:
+        key = create_key_file("release.key", None).public
+        self.office.change(release_keys=(ReleaseKey(key=Key.of(key), products=names("widget")),))
+        self.office.look()
+        self.pin_active_policy()
+        return key
+
+    def release(self, **changes: Any) -> Request:
+        return self.office.release(**{"artifacts": tuple(subject(*each) for each in FILES.items())} | changes)
+
+    def pack(self, asked: Request, files: Iterable[Member] = FILES.items()) -> bytes:
+        return tar_of(
+            [(BUNDLE, self.office.bundle(asked)), ("status.json", self.office.status_file()), *files]
+        )
+
+    def sign(self, given: bytes, clock: Callable[[], datetime] = now) -> dict[str, bytes]:
+        Path("given").write_bytes(given)
+        with Path("given").open("rb") as stream, Path("answer").open("wb") as answer:
+            sign_copies(stream, answer, Path(), self.key, Path("sign"), clock)
+        return unpack_answer()
+
+    def refuse(
+        self, given: bytes, clock: Callable[[], datetime] = now, *, started: bool = False
+    ) -> QuorumsealError:
+        with pytest.raises(QuorumsealError) as refused:
+            self.sign(given, clock)
+        assert (Path("answer").read_bytes(), Path("started").exists()) == (b"", started)
+        return refused.value
+
+    def run(self, line: str) -> CommandResult:
+        return CommandResult(main(line.split()), *self.capture.readouterr())
+
+    def code_of(self, line: str) -> str:
+        Path("status.json").write_bytes(self.office.status_file())
+        return str(self.run(f"{line} --json").json.get("code"))
+
+
+def unpack_answer() -> dict[str, bytes]:
+    with tarfile.open("answer") as packed:
+        files = {each.name: (packed.extractfile(each) or io.BytesIO()).read() for each in packed}
+    for name, content in files.items():
+        Path("signed", name).parent.mkdir(parents=True, exist_ok=True)
+        Path("signed", name).write_bytes(content)
+    return files
+
+
+@pytest.fixture
+def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Site:
+    monkeypatch.chdir(tmp_path)
+    return Site(capsys)
+
+
+def test_the_command_returns_signed_copies_that_verify_takes_only_when_asked(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    asked = site.release()
+    key = site.list_key_file()
+    Path("given").write_bytes(site.pack(asked))
+    with Path("given").open() as given, Path("answer").open("w") as answer, monkeypatch.context() as patch:
+        patch.setattr(sys, "stdin", given)
+        patch.setattr(sys, "stdout", answer)
+        said = site.run("release-key sign . --by sign")
+    assert said.exit == 0
+    assert "changed widget.exe unchanged" in said.text
+    files = unpack_answer()
+    assert files.keys() == {*FILES, "docs/read me (1).txt.asc", BUNDLE, STATEMENT}
+    assert files["widget.exe"] == b"MZ+signed"
+
+    assert "--status" in site.run(VERIFY).text  # the key is newer than the bundle
+    Path("status.json").write_bytes(site.office.status_file())
+    shown = site.run(VERIFY)
+    assert (shown.exit, shown.out[0]) == (0, "!")
+    assert "signed is widget 1.0 with signatures added, says acme's release key" in shown.text
+    told = site.run(f"{VERIFY} --json").json
+    assert told["signed_copies"] == ["docs/read me (1).txt.asc", "widget.exe"]
+    assert told["release_key"] == key.fingerprint
+    for path in "signed", "signed/widget.exe":
+        refused = site.run(f"verify {path} --trust trust.json")
+        assert (refused.exit, "add --signed-copies" in refused.text) == (3, True)
+
+
+def test_the_script_gets_each_file_alone_under_a_harmless_name_and_each_image_by_its_digest(
+    site: Site,
+) -> None:
+    site.write_script('echo "$QUORUMSEAL_PRODUCT $QUORUMSEAL_VERSION $(ls -A "${1%/*}")" >>seen')
+    site.sign(site.pack(site.release(artifacts=(*(subject(*each) for each in FILES.items()), IMAGE))))
+    assert Path("seen").read_text().splitlines()[:2] == [
+        "widget 1.0 widget.exe",
+        "widget 1.0 read_me__1_.txt",
+    ]
+    image = f"registry.acme.example/widget@sha256:{IMAGE.digest.sha256.hex()}"
+    assert Path("started").read_text().splitlines()[2:] == [image]
+
+
+EXE, TEXT = FILES.items()
+
+
+@pytest.mark.parametrize(
+    ("files", "words"),
+    [
+        ([EXE, TEXT, ("more.exe", b"MZ")], "more.exe is not part of widget 1.0"),
+        ([EXE, TEXT, EXE], "is there twice"),
+        ([TEXT], "widget.exe of widget 1.0 is missing"),
+        ([TEXT, ("widget.exe", b"evil")], "widget.exe is not what was approved"),
+        ([TEXT, ("../widget.exe", b"MZ")], "is not part of"),
+        ([TEXT, ("\x1b[2J", b"MZ")], "is not part of"),
+        ([TEXT, ("x" * 100_000, b"MZ")], "no whole tar archive"),
+        ([TEXT, special("widget.exe", tarfile.SYMTYPE)], "widget.exe is a link"),
+        ([TEXT, special("widget.exe", tarfile.LNKTYPE)], "widget.exe is a link"),
+        ([TEXT, special("widget.exe", tarfile.FIFOTYPE)], "no plain file"),
+    ],
+)
+def test_no_signer_starts_unless_exactly_the_approved_files_come(
+    site: Site, files: Sequence[Member], words: str
+) -> None:
+    said = str(site.refuse(site.pack(site.release(), files)))
+    assert words in said
+    assert said.isprintable()
+
+
+@pytest.mark.slow
+def test_a_broken_or_endless_archive_starts_no_signer(site: Site) -> None:
+    whole, huge = site.pack(site.release()), tarfile.TarInfo("widget.exe")
+    huge.size, start = archive.MAX_FILE_BYTES + 1, whole.index(b"widget.exe\0")
+    for given in b"", b"x" * 9999, tar_of([]), whole[:700], whole[: start + 513], gzip.compress(whole):
+        assert site.refuse(given).code == "sign.archive"
+    assert "has more than" in str(site.refuse(whole[:start] + huge.tobuf() + bytes(20_000)))
+
+
+def test_a_few_bytes_cannot_fill_the_disk_as_a_file_with_holes(site: Site) -> None:
+    holes = tarfile.TarInfo("widget.exe")
+    holes.pax_headers = {"GNU.sparse.map": "0,2", "GNU.sparse.size": str(1 << 20)}
+    assert "no plain file" in str(site.refuse(site.pack(site.release(), [TEXT, (holes, b"MZ")])))
+
+
+def test_the_unpacker_has_no_secret_of_the_environment(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    Path("spy.py").write_text("import os\nopen('spied', 'w').write(str(os.environ))")
+    monkeypatch.setattr(unpacker, "__file__", "spy.py")
+    monkeypatch.setenv("VAULT_TOKEN", "hunter2")
+    site.refuse(b"")
+    assert "hunter2" not in Path("spied").read_text()
+
+
+@pytest.mark.parametrize(
+    ("changes", "code"),
+    [
+        ({"product": "gadget"}, "release_key.product"),
+        ({"action": "break-glass"}, "release.provisional"),
+        ({"artifacts": (replace(IMAGE, uri="oci://--key=x/widget:1"),)}, "sign.image"),
+        ({"artifacts": (replace(IMAGE, uri="oci://acme.example/$(id):1"),)}, "sign.image"),
+        ({"artifacts": (subject(STATEMENT),)}, "request.name_twice"),
+    ],
+)
+def test_no_signer_starts_for_a_release_that_is_unfit(site: Site, changes: dict[str, Any], code: str) -> None:
+    assert site.refuse(site.pack(site.release(**changes))).code == code
+
+
+def test_no_signer_starts_for_an_approved_name_with_a_command_in_it(
+    site: Site, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    evil = ("x%(touch pwned).rpm", b"rpm")
+    with monkeypatch.context() as careless:  # an honest coordinator would not take the request
+        careless.setattr("quorumseal.rules.file_names._FORBIDDEN", frozenset())
+        given = site.pack(site.release(artifacts=(subject(*evil),)), [evil])
+    assert site.refuse(given).code == "request.name_character"
+
+
+def test_no_signer_starts_with_an_approval_missing(site: Site) -> None:
+    bundle = read_file(site.office.bundle(site.release()), Bundle)
+    request, first, _, commit = bundle.entries
+    short = replace(bundle, entries=(request, first, replace(commit, previous=first.digest)))
+    given = tar_of([(BUNDLE, write_file(short)), ("status.json", site.office.status_file()), EXE, TEXT])
+    assert site.refuse(given).code == "quorum.short"
+
+
+@pytest.mark.parametrize(("checks", "started"), [(0, False), (1, False), (2, True)])
+def test_a_revocation_that_the_machine_hears_of_meanwhile_stops_it(
+    site: Site, checks: int, started: bool
+) -> None:
+    given, other = site.pack(site.release()), site.office.release("2.0")
+    site.office.release(action="revoke", artifacts=())
+    news = SignRequest(bundle=site.office.bundle(other), status=site.office.status_file())
+    looks = iter(range(9))
+
+    def clock() -> datetime:
+        if next(looks) == checks + started:  # the log's heading reads the clock, too
+            open_question(news, Path(), site.key.public, at=now())
+        return now()
+
+    assert site.refuse(given, clock, started=started).code == "release.revoked"
+
+
+def test_a_pipeline_alone_can_hide_a_revocation_but_only_for_two_hours(site: Site) -> None:
+    given = site.pack(site.release())
+    site.office.release(action="revoke", artifacts=())
+    assert site.refuse(given, lambda: now() + 90 * MINUTE).code == "status.stale"
+    assert site.sign(given)["widget.exe"] == b"MZ+signed"  # docs/limits.md
+
+
+@pytest.mark.parametrize("new_root", [None, replace(ROOT, quorum=(need("root", 1),))], ids=["policy", "root"])
+def test_the_pipeline_cannot_introduce_a_policy_or_a_root(site: Site, new_root: Root | None) -> None:
+    """Two removed founders use their old root keys before the machine has heard of their removal."""
+    forgers = InMemoryOrg(at=site.office.now, release_keys=listing(), rules=RULES)
+    accomplices = (signer("mallory", "engineering"), signer("trudy", "security"))
+    forgers.change("alice bob", new_root, signers=(*POLICY.signers, *accomplices))
+    forged = forgers.release(by="mallory trudy", artifacts=(subject("widget.exe", b"MZ forged"),))
+    documents = [(BUNDLE, forgers.bundle(forged)), ("status.json", forgers.status_file())]
+    memory = Path("memory.json").read_bytes()
+
+    refusal = site.refuse(tar_of([*documents, ("widget.exe", b"MZ forged")]))
+
+    assert refusal.code == "release_key.policy_not_received"
+    assert Path("memory.json").read_bytes() == memory
+    assert site.sign(site.pack(site.release()))["widget.exe"] == b"MZ+signed"
+
+
+def test_a_caller_gains_no_time_by_sending_slowly(site: Site) -> None:
+    times = iter([now(), now() + 90 * MINUTE])
+    assert site.refuse(site.pack(site.release()), times.__next__).code == "status.stale"
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        f"{SIGNS}; case $1 in *.txt) exit 1 ;; esac",
+        "kill -9 $$",
+        'rm "$1"',
+        'mv "$1" "$1.signed"',
+        'ln -sf /etc/passwd "$1"',
+        'ln -s /etc/passwd "$1.sig"',
+        'mkfifo "$1.sig"',
+        'touch "$1;id"',
+        f'touch "${{1%/*}}/{BUNDLE}"',
+    ],
+)
+def test_a_script_that_fails_returns_nothing_tells_no_pin_and_can_be_run_again(site: Site, body: str) -> None:
+    given = site.pack(site.release())
+    site.write_script(f"echo PIN 4711; echo PIN 4711 >&2; {body}")
+    refused = site.refuse(given, started=True)
+    assert refused.code == "sign.script"
+    assert "PIN" not in f"{refused} {refused.facts} {site.capture.readouterr()}"
+    assert "PIN 4711\nPIN 4711" in Path("signed.log").read_text()
+    assert Path("signed.log").stat().st_mode & 0o777 == 0o600
+    site.write_script(f"echo PIN 4711; {SIGNS}")
+    assert site.sign(given)["widget.exe"] == b"MZ+signed"
+    assert b"PIN 4711" not in Path("answer").read_bytes()
+
+
+def test_a_script_that_cannot_be_started_is_said(site: Site) -> None:
+    Path("sign").chmod(0o600)
+    assert "cannot be started" in str(site.refuse(site.pack(site.release())))
+
+
+@pytest.mark.slow
+def test_a_script_that_hangs_is_ended_with_its_children(site: Site, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(script, "MAX_SECONDS", 1.0)
+    site.write_script("exec 9>held; flock 9; sleep 9999 & wait")
+    assert "took over 1 seconds" in str(site.refuse(site.pack(site.release()), started=True))
+    with Path("held").open() as held:
+        fcntl.flock(held, fcntl.LOCK_EX)  # it would wait for ever if the child lived
+
+
+def restate(label: str, version: str = "1.0") -> Callable[[Site, Request], object]:
+    def change(site: Site, asked: Request) -> None:
+        about = asked if version == asked.version else site.release(version=version)
+        shipped = [subject("widget.exe", b"MZ+signed")]
+        Path("signed", STATEMENT).write_bytes(write_statement(about, shipped, secret(label)))
+
+    return change
+
+
+def revoke_key(site: Site, _: Request) -> None:
+    site.office.change(release_keys=(), revoked_keys=revoked_keys("release", site.office.state.ledger.head))
+
+
+def replace_key(site: Site, _: Request) -> None:
+    """Nobody guards a key that is out of use, and whoever ran its machine may have left with it."""
+    site.office.change(release_keys=listing("other"))
+
+
+def leave_a_file_out(site: Site, asked: Request) -> None:
+    """A thief's statement.  All that is left is unchanged, so the quorum would seem to vouch for it."""
+    for each in Path("signed/docs").iterdir():
+        each.unlink()
+    Path("signed/widget.exe").write_bytes(EXE[1])
+    Path("signed", STATEMENT).write_bytes(write_statement(asked, [subject(*EXE)], site.key))
+
+
+def call_a_file_an_image(site: Site, asked: Request) -> None:
+    leave_a_file_out(site, asked)
+    shipped = [subject(*EXE), replace(subject(*TEXT), uri=IMAGE.uri)]
+    Path("signed", STATEMENT).write_bytes(write_statement(asked, shipped, site.key))
+
+
+def list_for_gadget(site: Site, asked: Request) -> None:
+    site.office.change(release_keys=(*listing(), *listing("other", "gadget")))
+    restate("other")(site, asked)
+
+
+def revoke_the_copy(site: Site, _: Request) -> None:
+    site.office.release("0.9", artifacts=(subject("widget.exe", b"MZ+signed"),))
+    site.office.release("0.9", "revoke", artifacts=(subject("widget.exe", b"MZ+signed"),))
+
+
+@pytest.mark.parametrize(
+    ("attack", "code"),
+    [
+        (lambda *_: None, "None"),
+        (lambda *_: Path("signed/widget.exe").write_bytes(b"evil"), "artifact.other"),
+        (lambda *_: Path("signed/more.exe").write_bytes(b"MZ+signed"), "artifact.renamed"),
+        (lambda *_: Path("signed/widget.exe").unlink(), "artifact.missing"),
+        (lambda *_: Path("signed", STATEMENT).unlink(), "copies.missing"),
+        (lambda *_: Path("signed", STATEMENT).write_text("[" * 9999), "format.malformed"),
+        (lambda *_: Path("signed", BUNDLE).write_text("{}"), "format.unknown"),
+        (lambda *_: Path("signed/widget@2.signed-copies.json").touch(), "usage.bundles"),
+        (restate("alice"), "copies.signature"),
+        (restate("release", "2.0"), "copies.other"),
+        (list_for_gadget, "copies.signature"),
+        (revoke_key, "copies.signature"),
+        (replace_key, "copies.signature"),
+        (leave_a_file_out, "copies.other"),
+        (call_a_file_an_image, "copies.other"),
+        (lambda site, _: site.office.release(action="revoke", artifacts=()), "release.revoked"),
+        (revoke_the_copy, "release.revoked"),
+    ],
+)
+def test_copies_count_only_by_the_word_of_the_products_release_key_on_a_release_that_stands(
+    site: Site, attack: Callable[[Site, Request], object], code: str
+) -> None:
+    site.sign(site.pack(asked := site.release()))
+    attack(site, asked)
+    site.office.look()
+    assert site.code_of(VERIFY) == code
+
+
+def test_a_release_key_cannot_vouch_for_copies_of_a_break_glass(site: Site) -> None:
+    asked = site.release(action="break-glass")
+    Path("signed").mkdir()
+    Path("signed", BUNDLE).write_bytes(site.office.bundle(asked))
+    Path("signed/widget.exe").write_bytes(b"MZ+signed")
+    restate("release")(site, asked)
+    assert site.code_of(f"{VERIFY} --allow-break-glass") == "copies.other"
+
+
+def test_the_other_demands_hold_and_an_unchanged_file_needs_nobodys_word(site: Site) -> None:
+    site.sign(site.pack(site.release()))
+    assert site.code_of(f"{VERIFY} --version 2.0") == "release.other"
+    assert site.code_of(f"{VERIFY} --manifest list") == "usage.arguments"
+    unchanged = quorumseal.verify(
+        Path("signed", TEXT[0]), trust="trust.json", bundle=f"signed/{BUNDLE}", signed_copies=True
+    )
+    changed = quorumseal.verify("signed/widget.exe", trust="trust.json", signed_copies=True)
+    assert (unchanged.signed_copies, changed.signed_copies) == ((), ("signed/widget.exe",))
+
+
+@pytest.mark.slow
+def test_the_example_pipeline_gets_signed_copies_and_fails_on_a_refusal(site: Site) -> None:
+    site.list_key_file()
+    with tarfile.open(fileobj=io.BytesIO(site.pack(site.release()))) as packed:
+        for each in packed:
+            packed.extract(each, "dist" if each.name in FILES else ".", filter="data")
+    Path("ssh").write_text(f"#!/bin/sh\nexec {sys.executable} -m quorumseal release-key sign . --by sign")
+    Path("ssh").chmod(0o700)
+    step = yaml.safe_load(EXAMPLE.read_text())["jobs"]["publish"]["steps"][-2]
+    told = dict.fromkeys(step["env"], "x") | {"BUNDLE": f"{Path.cwd()}/{BUNDLE}", "PATH": ".:/usr/bin:/bin"}
+    assert subprocess.run(["bash", "-ec", step["run"]], env=told, check=False).returncode == 0
+    assert site.run(VERIFY).exit == 0
+    Path("signed").rename("before")
+    Path("dist/widget.exe").write_bytes(b"evil")
+    assert subprocess.run(["bash", "-ec", step["run"]], env=told, check=False).returncode != 0
+    assert list(Path("signed").iterdir()) == []

@@ -1,0 +1,188 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The attacker owns the coordinator and the log's key, and asks the release key's machine."""
+
+import json
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.kernel.documents import Subject, read_file, write_file
+from quorumseal.kernel.verifier import Bundle
+from quorumseal_addons.release_key.attestations import RELEASED_FILES, RELEASED_IMAGE
+from quorumseal_addons.release_key.signatures import messages_of
+from quorumseal_addons.release_key.signing_protocol import SignRequest
+from tests.harness.documents import MINUTE, need, revoked_keys, subject
+from tests.harness.grpc_org import refusal_of
+from tests.harness.in_memory_org import POLICY, ROOT, TERMS, InMemoryOrg
+from tests.release_key.harness import IMAGE, RULES, ReleaseKeyHarness, listing
+
+WITHOUT_DAN = tuple(each for each in POLICY.signers if each.name != "dan")
+
+
+@pytest.fixture
+def keeper(tmp_path: Path) -> ReleaseKeyHarness:
+    return ReleaseKeyHarness(tmp_path)
+
+
+def refusal(keeper: ReleaseKeyHarness, question: SignRequest) -> str:
+    return refusal_of(keeper.sign, question).code
+
+
+def changing(**changes: Any) -> Callable[[InMemoryOrg], object]:
+    def change(office: InMemoryOrg) -> None:
+        office.change(**changes)
+        office.look()
+
+    return change
+
+
+def test_a_release_with_an_approval_missing_gets_no_signature(keeper: ReleaseKeyHarness) -> None:
+    question = keeper.question(keeper.office.release())
+    bundle = read_file(question.bundle, Bundle)
+    request, first, _, commit = bundle.entries
+    short = replace(bundle, entries=(request, first, replace(commit, previous=first.digest)))
+    assert refusal(keeper, replace(question, bundle=write_file(short))) == "quorum.short"
+    assert keeper.sign(question)
+
+
+@pytest.mark.parametrize(
+    ("changes", "code"),
+    [
+        ({"product": "gadget"}, "release_key.product"),
+        ({"action": "break-glass"}, "release.provisional"),
+        ({"action": "revoke"}, "release.other"),
+        ({"action": "hold"}, "release.other"),
+    ],
+)
+def test_only_a_full_release_of_its_own_products_is_signed(
+    keeper: ReleaseKeyHarness, changes: dict[str, Any], code: str
+) -> None:
+    if code == "release.other":
+        keeper.office.release()
+    assert refusal(keeper, keeper.question(keeper.office.release(**changes))) == code
+
+
+def test_a_break_glass_is_signed_once_it_is_ratified(keeper: ReleaseKeyHarness) -> None:
+    keeper.office.release(action="break-glass")
+    assert "SHA256SUMS.asc" in keeper.files(keeper.office.release())
+
+
+def test_a_drill_gets_no_signature(tmp_path: Path) -> None:
+    keeper = ReleaseKeyHarness(tmp_path, notes=replace(TERMS, drill=True).to_json())
+    assert refusal(keeper, keeper.question(keeper.office.release())) == "release_key.drill"
+
+
+def test_a_release_of_another_organisation_gets_no_signature(keeper: ReleaseKeyHarness) -> None:
+    other = InMemoryOrg(replace(ROOT, quorum=(need("root", 3),)), release_keys=listing())
+    asked = other.release()
+    assert (
+        refusal(keeper, SignRequest(bundle=other.bundle(asked), status=other.status_file()))
+        == "root.not_pinned"
+    )
+
+
+@pytest.mark.parametrize(
+    ("since", "code"),
+    [
+        (lambda office: office.release(action="revoke"), "release.revoked"),
+        (lambda office: office.release(action="hold"), "release.held"),
+        (changing(signers=WITHOUT_DAN, revoked_keys=revoked_keys("dan")), "release.revoked_key"),
+        (changing(signers=WITHOUT_DAN), "release_key.outdated"),
+        (changing(rules=(replace(RULES[0], quorum=(need("security", 2),)),)), "release_key.outdated"),
+        (changing(release_keys=()), "release_key.product"),
+        (changing(release_keys=(), revoked_keys=revoked_keys("release")), "release_key.product"),
+        (changing(release_keys=listing("release/2")), "release_key.product"),
+    ],
+)
+def test_what_does_not_stand_today_is_not_signed_and_no_older_status_hides_that(
+    keeper: ReleaseKeyHarness, since: Callable[[InMemoryOrg], object], code: str
+) -> None:
+    asked = keeper.office.release(by="alice dan")
+    before = keeper.question(asked)
+    assert keeper.sign(before)
+    since(keeper.office)
+    assert refusal(keeper, keeper.question(asked)) == code
+    assert refusal(keeper, before) in (code, "policy.too_old")
+
+
+@pytest.mark.parametrize("artifacts", [(subject(),), (IMAGE,), (IMAGE, subject("notes.txt", b"notes"))])
+def test_bytes_that_were_revoked_under_another_version_are_not_signed(
+    keeper: ReleaseKeyHarness, artifacts: tuple[Subject, ...]
+) -> None:
+    asked = keeper.office.release(artifacts=artifacts)
+    assert keeper.files(asked)
+    for action in ("release", "revoke"):
+        keeper.office.release("2.0", action, artifacts=artifacts[:1])
+    assert refusal(keeper, keeper.question(asked)) == "release.revoked"
+
+
+def test_the_status_is_witnessed_within_two_hours_and_lists_the_release(keeper: ReleaseKeyHarness) -> None:
+    office = keeper.office
+    office.look()
+    earlier, asked = office.status_file(), office.release()
+    assert refusal(keeper, replace(keeper.question(asked), status=earlier)) == "release.unlisted"
+    office.wait(121 * MINUTE)
+    assert refusal(keeper, keeper.question(asked)) == "status.stale"
+    with office.step() as step:
+        step.renew_status(60 * MINUTE)
+    assert refusal(keeper, keeper.question(asked)) == "status.stale"
+    office.look()
+    assert keeper.sign(keeper.question(asked))
+
+
+def test_a_former_quorum_gets_signatures_until_the_machine_has_seen_the_next_policy(
+    keeper: ReleaseKeyHarness,
+) -> None:
+    """A limit, which the manual names."""
+    fork = InMemoryOrg(release_keys=listing(), rules=RULES)
+    asked = fork.release("6.6", by="alice dan")
+    forged = SignRequest(bundle=fork.bundle(asked), status=fork.status_file())
+    changing(signers=WITHOUT_DAN, revoked_keys=revoked_keys("dan"))(keeper.office)
+    assert keeper.sign(forged)
+    assert keeper.files(keeper.office.release())
+    assert refusal(keeper, forged) == "policy.too_old"
+
+
+def test_no_artifact_is_signed_whole_whatever_its_name(keeper: ReleaseKeyHarness) -> None:
+    """Notes called Release once passed for the list of files (A10)."""
+    notes = b"0" * 64 + b"  widget.tar.gz\n"
+    asked = keeper.office.release(artifacts=(subject("Release", notes), subject("SHA256SUMS", notes)))
+    assert not any(notes in each for each in messages_of("acme", asked, keeper.key.public))
+    assert [line[66:] for line in keeper.files(asked)["SHA256SUMS"].splitlines()] == [
+        b"Release",
+        b"SHA256SUMS",
+    ]
+
+
+def test_no_name_adds_a_line_or_an_option_to_the_list(keeper: ReleaseKeyHarness) -> None:
+    for name in ("-", "a\u2028b", "*widget"):
+        with pytest.raises(QuorumsealError, match=r"request\.name"):
+            messages_of("acme", keeper.office.draft(artifacts=(subject(name),)), keeper.key.public)
+
+
+def test_a_file_with_the_bytes_of_a_manifest_is_never_signed_as_an_image(keeper: ReleaseKeyHarness) -> None:
+    as_file = keeper.office.release(artifacts=(replace(IMAGE, uri=None),))
+    as_image = keeper.office.release("2.0", artifacts=(IMAGE,))
+    for asked, said, unsaid in (
+        (as_file, RELEASED_FILES, b"container image"),
+        (as_image, RELEASED_IMAGE, b"-files"),
+    ):
+        signed = b"".join(messages_of("acme", asked, keeper.key.public))
+        assert (said.encode() in signed, unsaid in signed) == (True, False)
+    assert "images.json" not in keeper.files(as_file)
+    [image] = json.loads(keeper.files(as_image)["images.json"])["images"]
+    identity = json.loads(image["signatures"][0]["payload"])["critical"]["identity"]
+    assert identity == {"docker-reference": "registry.acme.example/widget:1.0"}
+
+
+def test_the_key_signs_nothing_under_settings_that_this_version_cannot_read(
+    keeper: ReleaseKeyHarness,
+) -> None:
+    request = keeper.office.release()
+    keeper.office.change_by_newer_version()
+    keeper.office.look()
+    assert refusal(keeper, keeper.question(request)) == "policy.unreadable"

@@ -1,0 +1,106 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The real tools take an approved release by the manual's own lines, and refuse other bytes and keys."""
+
+import hashlib
+import json
+import os
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.proofs.signatures.encodings import encode_base64
+from quorumseal_addons.release_key.signatures import public_files
+from quorumseal_addons.release_key.verify_instructions import COMPARE_FILES, consumer_lines
+from tests.harness.documents import GOOD, MINUTE, subject
+from tests.harness.grpc_org import now
+from tests.harness.keys import secret
+from tests.release_key.harness import IMAGE, ReleaseKeyHarness
+
+MANUAL = (Path(__file__).resolve().parents[2] / "docs/manuals/other-tools.md").read_text()
+FILE = "widget.tar.gz"
+SLOW = pytest.mark.slow
+
+
+def line_of(begins: str) -> str:
+    found = re.search(rf"(?m)^{begins} (.*\\\n)*.*", MANUAL)
+    assert found, begins
+    return found[0]
+
+
+def accepts(line: str, folder: Path) -> bool:
+    environment = {**os.environ, "HOME": str(folder), "GNUPGHOME": str(folder)}
+    return subprocess.run(["sh", "-c", line], cwd=folder, env=environment, check=False).returncode == 0
+
+
+def pin(label: str, folder: Path) -> None:
+    for name, data in public_files("acme", secret(label)):
+        (folder / f"acme{Path(name).suffix}").write_bytes(data)
+
+
+@pytest.mark.parametrize("label", ["release", "release/p256"])
+@pytest.mark.parametrize(
+    "tool",
+    [
+        "gpg",
+        "ssh-keygen",
+        "openssl",
+        pytest.param("cosign", marks=SLOW),
+        pytest.param("slsa-verifier", marks=SLOW),
+    ],
+)
+def test_a_stock_tool_accepts_an_approved_release_and_no_other_bytes_or_key(
+    tmp_path: Path, tool: str, label: str
+) -> None:
+    if shutil.which(tool) is None:
+        pytest.skip(f"stock tools, for want of {tool}")
+    keeper = ReleaseKeyHarness(tmp_path, label, at=now() - 10 * MINUTE)
+    asked = keeper.office.release(artifacts=(subject("linux/widget", b"elf"), subject(FILE)))
+    for name, data in {**keeper.files(asked), FILE: GOOD}.items():
+        (tmp_path / name).write_bytes(data)
+    printed = consumer_lines("acme", keeper.key.public).get(tool)
+    assert printed is None or (printed in MANUAL and COMPARE_FILES in MANUAL)
+    line = f"{printed} && {COMPARE_FILES}" if printed else line_of(tool)
+
+    pin(f"mallory/{label}", tmp_path)
+    assert not accepts(line, tmp_path)
+    pin(label, tmp_path)
+    assert accepts(line, tmp_path)
+    (tmp_path / FILE).write_bytes(b"evil")
+    assert not accepts(line, tmp_path)
+    sums = tmp_path / "SHA256SUMS"
+    sums.write_text(f"{subject(FILE, b'evil').digest.sha256.hex()}  {FILE}\n")
+    assert not accepts(line, tmp_path)
+
+
+@SLOW
+@pytest.mark.skipif(not shutil.which("skopeo"), reason="stock tools, for want of skopeo")
+@pytest.mark.parametrize("label", ["release", "release/p256"])
+def test_skopeo_accepts_an_approved_image_under_its_own_name_and_key(tmp_path: Path, label: str) -> None:
+    """It judges by podman's own library.  The image lies in a folder, so no registry is needed."""
+    config, kind = hashlib.sha256(b"{}").hexdigest(), "application/vnd.oci.image.config.v1+json"
+    described = {"mediaType": kind, "digest": f"sha256:{config}", "size": 2}
+    manifest = json.dumps({"schemaVersion": 2, "config": described, "layers": []}).encode()
+    keeper = ReleaseKeyHarness(tmp_path, label)
+    asked = keeper.office.release(artifacts=(replace(IMAGE, digest=subject(content=manifest).digest),))
+    [signed] = json.loads(keeper.files(asked)["images.json"])["images"][0]["signatures"]
+    stored = {
+        "mimeType": "application/vnd.dev.cosign.simplesigning.v1+json",
+        "payload": encode_base64(signed["payload"].encode()),
+        "annotations": {"dev.cosignproject.cosign/signature": signed["signature"]},
+    }
+    (tmp_path / "manifest.json").write_bytes(manifest)
+    (tmp_path / config).write_bytes(b"{}")
+    (tmp_path / "signature-1").write_text(f"\0sigstore-json\n{json.dumps(stored)}")
+
+    def copies(by: str, tag: str) -> bool:
+        pin(by, tmp_path)
+        identity = {"type": "exactReference", "dockerReference": f"registry.acme.example/widget:{tag}"}
+        demand = {"type": "sigstoreSigned", "keyPath": "acme.pem", "signedIdentity": identity}
+        (tmp_path / "policy.json").write_text(json.dumps({"default": [demand]}))
+        return accepts("skopeo --policy policy.json copy dir:. dir:copy", tmp_path)
+
+    assert [copies(label, "1.0"), copies(label, "2.0"), copies(f"x/{label}", "1.0")] == [True, False, False]

@@ -1,0 +1,179 @@
+# SPDX-License-Identifier: Apache-2.0
+"""An office whose release key is in shares: real holders on real replicas, and a keeper beside the office."""
+
+import os
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping
+from concurrent.futures import Future, wait
+from contextlib import ExitStack, closing, contextmanager
+from datetime import UTC, datetime, timedelta
+from functools import partial
+from pathlib import Path
+from typing import Any, cast
+
+from quorumseal.addon_api.rpc import AddOnCall, CallHandler
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import replace
+from quorumseal.kernel.policy import ReleaseKey
+from quorumseal.kernel.signers import Key
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
+from quorumseal.rules.log_store import LogHistory
+from quorumseal.rules.policy_settings import DkgAttestation, KeyShareHolders
+from quorumseal.rules.state import LogState
+from quorumseal_addons.release_key.signatures import messages_of
+from quorumseal_addons.release_key.threshold.dkg import DkgParams, Participant, ThresholdKey, deal_new_secret
+from quorumseal_addons.release_key.threshold.holder import KeyShareHolder
+from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
+from quorumseal_addons.release_key.threshold.protocol import (
+    HOLDING,
+    HolderRequest,
+    HolderResponse,
+    write_message,
+)
+from quorumseal_addons.release_key.threshold.service import answer_or_refuse
+from quorumseal_addons.release_key.threshold.share_storage import StoredShares
+from signer_agent.addon_host import AgentAddOnHost
+from signer_agent.agent import Agent
+from tests.harness.agents import AgentFactory
+from tests.harness.database_org import eventually
+from tests.harness.documents import names
+from tests.harness.keys import secret
+
+HOLDERS = "alice bob carol dan"
+Change = Callable[[HolderResponse], HolderResponse | None]
+"""What a hostile holder makes of an honest answer; None is silence."""
+
+
+def agent_key(label: str) -> Ed25519PrivateKey:
+    return cast("Ed25519PrivateKey", secret(f"{label}/witness"))
+
+
+def plan_for(who: str = HOLDERS, needed: int = 3, *, laptop: str = "", **changes: Any) -> DkgParams:
+    holders = tuple(Participant(name=each, agent=agent_key(each + laptop).public.raw) for each in who.split())
+    return replace(
+        DkgParams(organisation="acme", needed=needed, holders=holders, session=os.urandom(32)), **changes
+    )
+
+
+def dealt(plan: DkgParams, laptop: str = "") -> ThresholdKey:
+    keys = {each.name: agent_key(each.name + laptop) for each in (*plan.dealers, *plan.holders)}
+    dealings = tuple(deal_new_secret(plan, each.name, keys[each.name], os.urandom) for each in plan.dealers)
+    made = ThresholdKey(plan=plan, dealings=dealings)
+    return replace(made, confirmations=tuple(made.confirm(keys[each.name]) for each in plan.holders))
+
+
+MADE = dealt(plan_for())
+KEY = Key.of(MADE.public_key)
+
+
+class ThresholdHarness:
+    """It is also the keeper's host."""
+
+    is_serving = True
+
+    def __init__(self, folder: Path, stack: ExitStack) -> None:
+        self.laptops, self._stack = AgentFactory(folder, stack), stack
+        self.office = self.laptops.office
+        self.office.now = datetime.now(UTC).replace(microsecond=0) - timedelta(minutes=50)
+        self.papers = {KEY.id: write_message(MADE)}
+        self.troubles: dict[str, str] = {}
+        self.handlers: dict[str, CallHandler] = {}
+        self.keeper = ThresholdKeyManager(cast("SubscriberHost", self))
+        self.name_holders(HOLDERS)
+        for each in HOLDERS.split():
+            self.kept(each).keep(MADE)
+
+    def name_holders(self, who: str, needed: int = 3, products: str = "widget") -> None:
+        making = DkgAttestation(dealings=MADE.digest, confirmations=MADE.confirmations)
+        holders = KeyShareHolders(
+            key=KEY.id, names=names(who), needed=needed, one_administrator=frozenset(), making=making
+        )
+        notes = replace(self.office.terms, holders=holders).to_json()
+        self.office.change(notes=notes, release_keys=(ReleaseKey(key=KEY, products=names(products)),))
+        self.office.look()
+
+    def kept(self, name: str) -> StoredShares:
+        return StoredShares(self.laptops.home(name).folder)
+
+    def messages(self, asked: Request) -> tuple[bytes, ...]:
+        return messages_of("acme", asked, MADE.public_key)
+
+    def sign(self, asked: Request) -> None:
+        for message, signature in self.keeper.sign(
+            self.office.state, asked.digest, self.messages(asked)
+        ).items():
+            MADE.public_key.verify(signature, message)
+
+    def host(self, name: str) -> AgentAddOnHost:
+        return AgentAddOnHost(partial(Agent, self.laptops.home(name), self.laptops.link))
+
+    def holder(
+        self, name: str = "alice", now: Callable[[], datetime] = lambda: datetime.now(UTC)
+    ) -> KeyShareHolder:
+        return KeyShareHolder(self._stack.enter_context(closing(self.host(name))), now)
+
+    def call(self, name: str, add_on: str, message: bytes) -> "Future[bytes]":
+        answer = self.handlers[add_on](AddOnCall(caller=name, key=agent_key(name).public, message=message))
+        assert isinstance(answer, Future)
+        return answer
+
+    def run(self, who: str, changes: Mapping[str, Change] = {}) -> None:
+        """Start agents, each of which answers in a thread until the test ends."""
+        for name in who.split():
+            calls, stop = list[Future[bytes]](), threading.Event()
+            thread = threading.Thread(
+                target=self._hold,
+                args=(name, self.host(name), changes.get(name, lambda same: same), calls, stop),
+            )
+            thread.start()
+            self._stack.callback(thread.join)
+            self._stack.callback(stop.set)
+            eventually(calls.__len__)
+
+    def _hold(
+        self,
+        name: str,
+        host: AgentAddOnHost,
+        change: Change,
+        calls: list[Future[bytes]],
+        stop: threading.Event,
+    ) -> None:
+        with closing(host):
+            holder, answer = KeyShareHolder(host, partial(datetime.now, UTC)), None
+            while not stop.is_set():
+                calls.append(self.call(name, HOLDING, write_message(holder.make_call(answer))))
+                while not (stop.is_set() or wait(calls[-1:], 0.02).done):
+                    pass
+                answer = (
+                    change(answer_or_refuse(holder, calls[-1].result(), print)) if calls[-1].done() else None
+                )
+
+    def work_until(self, holds: Callable[[], object]) -> None:
+        while not holds():
+            self.keeper.work()
+            time.sleep(0.01)
+
+    @contextmanager
+    def log(self) -> Iterator[tuple[LogState, LogHistory]]:
+        yield self.office.state, self.office.store
+
+    def answer_calls(self, add_on: str, handler: CallHandler) -> None:
+        self.handlers[add_on] = handler
+
+    def recall(self, _add_on: str, name: str) -> bytes | None:
+        return self.papers.get(name)
+
+    def remember(self, _add_on: str, name: str, data: bytes | None) -> None:
+        self.papers.pop(name, None)
+        self.papers |= {name: data} if data else {}
+
+    def report(self, _add_on: str, about: str, trouble: UserFacingError | None) -> bool:
+        self.troubles.pop(about, None)
+        self.troubles |= {about: trouble.reason} if trouble else {}
+        return False
+
+
+def ask(holder: KeyShareHolder, **question: Any) -> HolderResponse:
+    return holder.answer(write_message(HolderRequest(**question)))

@@ -1,0 +1,163 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Keys are made in shares and handed on, and a dealer who deals wrong is named."""
+
+from itertools import combinations
+from random import Random
+
+import pytest
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.proofs.signatures.keys import Ed25519PrivateKey
+from quorumseal.proofs.strict_json.document import write_json
+from quorumseal_addons.release_key.threshold import dkg
+from quorumseal_addons.release_key.threshold.dkg import (
+    DkgParams,
+    Participant,
+    ThresholdKey,
+    check_dealing,
+    deal_new_secret,
+    find_wrong_dealers,
+    hand_on,
+    open_share,
+    read_shared_key,
+)
+from quorumseal_addons.release_key.threshold.ed25519_group import evaluate
+from quorumseal_addons.release_key.threshold.frost import Nonces, SigningRound
+
+RANDOM = Random(27)
+AGENTS = {
+    name: Ed25519PrivateKey(RANDOM.randbytes(32))
+    for name in ("alice", "bob", "carol", "dan", "erin", "frank")
+}
+
+
+def _holders(*names: str) -> tuple[Participant, ...]:
+    return tuple(Participant(name=name, agent=AGENTS[name].public.raw) for name in names)
+
+
+def _plan(needed: int, *names: str, old: tuple[str, ...] = ()) -> DkgParams:
+    return DkgParams(
+        organisation="acme",
+        needed=needed,
+        holders=_holders(*names),
+        session=RANDOM.randbytes(32),
+        old_holders=_holders(*old),
+    )
+
+
+def _make(needed: int, *names: str) -> ThresholdKey:
+    plan = _plan(needed, *names)
+    return ThresholdKey(
+        plan=plan,
+        dealings=tuple(deal_new_secret(plan, name, AGENTS[name], RANDOM.randbytes) for name in names),
+    )
+
+
+def _sign(made: ThresholdKey, names: tuple[str, ...]) -> bytes:
+    shares = {made.plan.number_of(name): open_share(made, name, AGENTS[name]) for name in names}
+    nonces = {number: Nonces(share, RANDOM.randbytes) for number, share in shares.items()}
+    signing = SigningRound(
+        made.public_key.raw, b"m", {number: each.commitment for number, each in nonces.items()}
+    )
+    parts = {number: signing.make_part(number, share, nonces[number]) for number, share in shares.items()}
+    for name in names:
+        number = made.plan.number_of(name)
+        signing.check_part(number, parts[number], made.public_share(name))
+    return signing.join_parts(parts)
+
+
+def test_a_new_key_signs_by_any_holders_who_are_enough() -> None:
+    names = ("alice", "bob", "carol", "dan")
+    made = _make(3, *names)
+    assert all(not list(find_wrong_dealers(made, name, AGENTS[name])) for name in names)
+    for chosen in combinations(names, 3):
+        made.public_key.verify(_sign(made, chosen), b"m")
+    with pytest.raises(QuorumsealError):
+        made.public_key.verify(_sign(made, ("alice", "bob")), b"m")
+
+
+def test_a_key_is_handed_on_and_keeps_its_public_half() -> None:
+    old = _make(2, "alice", "bob", "carol")
+    plan = _plan(3, "bob", "dan", "erin", "frank", old=("carol", "alice"))
+    dealings = tuple(hand_on(old, plan, name, AGENTS[name], RANDOM.randbytes) for name in ("carol", "alice"))
+    made = ThresholdKey(plan=plan, dealings=dealings)
+    assert made.public_key == old.public_key
+    assert not list(find_wrong_dealers(made, "dan", AGENTS["dan"]))
+    old.public_key.verify(_sign(made, ("bob", "dan", "frank")), b"m")
+    fresh = deal_new_secret(plan, "alice", AGENTS["alice"], RANDOM.randbytes)
+    with pytest.raises(QuorumsealError, match="another secret"):
+        check_dealing(plan, fresh, old)
+    wrong = replace(made, dealings=(dealings[0], fresh))
+    assert wrong.public_key != old.public_key  # by this a new holder sees it, who has no old shares
+
+
+def test_a_dealer_who_deals_wrong_is_named() -> None:
+    made, other = _make(2, "alice", "bob", "carol"), _make(2, "alice", "bob", "carol")
+    alice, bob, carol = made.dealings
+    in_bobs_name = deal_new_secret(made.plan, "bob", AGENTS["frank"], RANDOM.randbytes)
+    for wrong in (
+        replace(bob, shares=(bob.shares[1], bob.shares[0], bob.shares[2])),
+        replace(bob, commitments=(bytes([1]) + bytes(31), bob.commitments[1])),
+        other.dealings[1],
+        in_bobs_name,
+    ):
+        bad = replace(made, dealings=(alice, wrong, carol))
+        assert list(find_wrong_dealers(bad, "alice", AGENTS["alice"])) == ["bob"]
+    with pytest.raises(QuorumsealError, match="bob deals to others"):
+        check_dealing(made.plan, replace(bob, commitments=(*bob.commitments, bob.commitments[1])))
+
+
+def test_a_dealer_who_encrypts_other_values_than_they_commit_to_is_named(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    made = _make(2, "alice", "bob")
+    with monkeypatch.context() as patched:
+        patched.setattr(dkg, "evaluate", lambda coefficients, number: evaluate(coefficients, number + 1))
+        wrong = deal_new_secret(made.plan, "bob", AGENTS["bob"], RANDOM.randbytes)
+    check_dealing(made.plan, wrong)  # no one else can see it
+    bad = replace(made, dealings=(made.dealings[0], wrong))
+    assert list(find_wrong_dealers(bad, "alice", AGENTS["alice"])) == ["bob"]
+
+
+def test_the_dealers_are_those_of_the_plan() -> None:
+    made = _make(2, "alice", "bob", "carol")
+    for dealings in (made.dealings[:2], (*made.dealings, made.dealings[0]), made.dealings[::-1]):
+        with pytest.raises(QuorumsealError, match="not those of the plan"):
+            replace(made, dealings=dealings)
+    with pytest.raises(QuorumsealError, match="no dealer"):
+        check_dealing(made.plan, replace(made.dealings[0], dealer="erin"))
+
+
+def test_a_share_opens_for_its_holder_and_no_other() -> None:
+    made = _make(2, "alice", "bob")
+    with pytest.raises(QuorumsealError, match="cannot be opened"):
+        open_share(made, "alice", AGENTS["bob"])
+
+
+def test_all_holders_confirm_the_same_key() -> None:
+    names = ("alice", "bob")
+    made = _make(2, *names)
+    confirmed = replace(made, confirmations=tuple(made.confirm(AGENTS[name]) for name in names))
+    confirmed.check_confirmations()
+    assert read_shared_key(write_json(confirmed.to_json())) == confirmed
+    for wrong in (confirmed.confirmations[:1], confirmed.confirmations[::-1]):
+        with pytest.raises(QuorumsealError):
+            replace(made, confirmations=wrong).check_confirmations()
+
+
+def test_a_plan_has_as_many_holders_as_it_needs() -> None:
+    for needed, names in ((3, ("alice", "bob")), (2, ("alice", "alice"))):
+        with pytest.raises(QuorumsealError, match="cannot make"):
+            _plan(needed, *names)
+
+
+def test_only_as_many_old_holders_as_sign_hand_a_key_on() -> None:
+    old = _make(2, "alice", "bob", "carol")
+    with pytest.raises(QuorumsealError, match="deals twice"):
+        _plan(2, "dan", "erin", old=("alice", "alice"))
+    for names in (("alice",), ("alice", "frank"), ("frank", "dan")):
+        with pytest.raises(QuorumsealError, match="it takes 2 holders"):
+            hand_on(old, _plan(2, "dan", "erin", old=names), "alice", AGENTS["alice"], RANDOM.randbytes)
+    with pytest.raises(QuorumsealError, match="frank is no holder"):
+        old.plan.number_of("frank")

@@ -1,0 +1,232 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A hostile coordinator gets no part of a signature for what no whole quorum approved, and no share."""
+
+import os
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
+from typing import Any
+
+import pytest
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import FIRST_HEAD
+from quorumseal.kernel.statements import Request
+from quorumseal.proofs.strict_json.values import digest_of
+from quorumseal_addons.release_key.threshold.frost import Nonces
+from quorumseal_addons.release_key.threshold.holder import KeyShareHolder
+from quorumseal_addons.release_key.threshold.protocol import (
+    NonceCommitment,
+    PartialSignRequest,
+    StoredThresholdKey,
+)
+from quorumseal_addons.release_key.threshold.resharing import check_copy, is_newer
+from quorumseal_addons.release_key.threshold.service import answer_or_refuse
+from tests.harness.agents import branch_of
+from tests.harness.documents import HOUR, MINUTE
+from tests.release_key.threshold.harness import MADE, ThresholdHarness, ask, dealt, plan_for
+
+OTHERS = Nonces(bytes(32), os.urandom).commitment
+
+
+def question_for(
+    holder: KeyShareHolder, asked: Request, message: bytes, others: Any = (2, 3), **changes: Any
+) -> PartialSignRequest:
+    """Return one for alice, who is the first holder."""
+    own = NonceCommitment(number=1, commitment=holder.make_call(None).commitment or b"")
+    signers = (own, *(NonceCommitment(number=each, commitment=OTHERS) for each in others))
+    usual = PartialSignRequest(
+        shares=MADE.digest, request=asked.digest, message=digest_of(message), signers=signers
+    )
+    return replace(usual, **changes)
+
+
+def signs(site: ThresholdHarness, holder: KeyShareHolder, asked: Request) -> bool:
+    return bool(ask(holder, sign=question_for(holder, asked, site.messages(asked)[-1])).part)
+
+
+def after(site: ThresholdHarness, then: Callable[[], object]) -> Request:
+    asked = site.office.release()
+    then()
+    return asked
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("make", "said"),
+    [
+        (lambda site: site.office.approve(site.office.ask(), "alice"), "does not stand"),
+        (lambda site: site.office.release(action="break-glass"), "does not stand"),
+        (lambda site: after(site, lambda: site.office.release(action="revoke")), "does not stand"),
+        (lambda site: after(site, lambda: site.office.release(action="hold")), "does not stand"),
+        (lambda site: site.office.release() and site.office.release(action="revoke"), "does not stand"),
+        (lambda site: replace(site.office.release(), digest=FIRST_HEAD), "ceremony.unknown"),
+        (
+            lambda site: after(site, lambda: site.name_holders("alice bob carol", products="gadget")),
+            "not let",
+        ),
+        (lambda site: after(site, lambda: site.name_holders("alice bob dan")), "no holder any more"),
+        (lambda site: after(site, lambda: site.name_holders("alice bob carol dan", 4)), "enough holders"),
+    ],
+)
+def test_no_holder_signs_for_what_is_not_released_or_with_former_holders(
+    site: ThresholdHarness, make: Callable[[ThresholdHarness], Request], said: str
+) -> None:
+    asked = make(site)
+    with pytest.raises(QuorumsealError, match=said):
+        signs(site, site.holder(), asked)
+
+
+def test_a_release_that_is_revoked_meanwhile_gets_no_more_signatures_even_if_that_is_hidden(
+    site: ThresholdHarness,
+) -> None:
+    asked, holder = site.office.release(), site.holder()
+    assert signs(site, holder, asked)
+    before = branch_of(site.office)
+    site.office.release(action="revoke")
+    with pytest.raises(QuorumsealError, match="does not stand"):
+        signs(site, holder, asked)
+    site.laptops.link.office = before
+    with pytest.raises(QuorumsealError) as raised:
+        signs(site, holder, asked)
+    assert raised.value.code == "log.behind"
+
+
+def test_no_holder_signs_under_settings_that_it_cannot_read(site: ThresholdHarness) -> None:
+    request = site.office.release()
+    site.office.change_by_newer_version()
+    site.office.look()
+    with pytest.raises(QuorumsealError, match=r"policy\.unreadable"):
+        signs(site, site.holder(), request)
+
+
+def test_an_unreadable_past_policy_does_not_stop_holders_from_comparing_their_shares(
+    site: ThresholdHarness,
+) -> None:
+    current = site.office.state.policy
+    policies = [replace(current, notes={"future_setting": True}), current]
+    check_copy(MADE, policies)
+    assert not is_newer(MADE, MADE, policies)
+
+
+def test_no_holder_signs_by_a_log_that_stands_still(site: ThresholdHarness) -> None:
+    later = datetime.now(UTC) + 3 * HOUR
+    with pytest.raises(QuorumsealError, match="stands still"):
+        signs(site, site.holder(now=lambda: later), site.office.release())
+
+
+def test_no_holder_signs_other_bytes_under_an_approved_release(site: ThresholdHarness) -> None:
+    asked, other, holder = site.office.release(), site.office.release("2.0"), site.holder()
+    for message in (b"", b"other bytes", bytes(64) + site.messages(asked)[0], site.messages(other)[-1]):
+        with pytest.raises(QuorumsealError, match="no such signature"):
+            ask(holder, sign=question_for(holder, asked, message))
+
+
+def test_no_nonces_serve_for_two_questions(site: ThresholdHarness) -> None:
+    asked, holder = site.office.release(), site.holder()
+    question = question_for(holder, asked, site.messages(asked)[0])
+    assert ask(holder, sign=question).part
+    second = replace(question, message=digest_of(site.messages(asked)[1]))
+    with pytest.raises(QuorumsealError, match="no share"):
+        ask(holder, sign=second)
+    holder.make_call(None)
+    with pytest.raises(QuorumsealError, match="other nonces"):
+        ask(holder, sign=second)
+
+
+def test_a_machine_that_was_put_back_to_an_earlier_moment_does_not_sign(site: ThresholdHarness) -> None:
+    asked, clock = site.office.release(), [datetime.now(UTC)]
+    holder = site.holder(now=lambda: clock[-1])
+    for moved in (2 * MINUTE, timedelta(seconds=-1)):
+        question = question_for(holder, asked, site.messages(asked)[0])
+        clock.append(clock[-1] + moved)
+        with pytest.raises(QuorumsealError, match="the clock has moved"):
+            ask(holder, sign=question)
+
+
+def test_a_holder_signs_only_with_enough_holders_and_with_its_own_nonces(site: ThresholdHarness) -> None:
+    asked, holder = site.office.release(), site.holder()
+    message = site.messages(asked)[0]
+    rows: tuple[dict[str, Any], ...] = (
+        *({"others": each} for each in ((2,), (2, 2), (2, 99), (1, 2, 3))),
+        {"signers": tuple(NonceCommitment(number=each, commitment=OTHERS) for each in (2, 3, 4))},
+        {"shares": FIRST_HEAD},
+    )
+    for changes in rows:
+        with pytest.raises(QuorumsealError):
+            ask(holder, sign=question_for(holder, asked, message, **changes))
+    question = question_for(holder, asked, message, (2,))
+    identity = NonceCommitment(number=3, commitment=bytes([1]) + bytes(63))
+    with pytest.raises(QuorumsealError, match="no point"):
+        ask(holder, sign=replace(question, signers=(*question.signers, identity)))
+
+
+def test_no_question_makes_a_holder_crash_or_repeat_it(site: ThresholdHarness) -> None:
+    holder, said = site.holder(), list[str]()
+    for question in (b"", b"{}", b"[", b'{"sign":{}}', b'{"deal":null}', b'{"\\u001b[2J":1}', bytes(9 << 20)):
+        assert answer_or_refuse(holder, question, said.append).to_json() == {"wrong_dealers": []}
+    assert len(said) == 7
+    assert all(each.isprintable() for each in said)
+
+
+def test_agents_deal_and_confirm_only_for_agents_of_the_policy(site: ThresholdHarness) -> None:
+    holder, plan, puppets = site.holder(), MADE.plan, plan_for(laptop="/2")
+    assert ask(holder, deal=plan).dealing
+    assert ask(holder, confirm=replace(MADE, confirmations=())).confirmation
+    for wrong in (
+        replace(plan, organisation="evil"),
+        replace(plan, holders=(plan.holders[0], puppets.holders[1], *plan.holders[2:])),
+        replace(plan, holders=plan.holders[::-1]),
+        replace(plan, old_holders=plan.holders[:3]),
+    ):
+        with pytest.raises(QuorumsealError):
+            ask(holder, deal=wrong)
+    another_key = dealt(replace(plan, old_holders=plan.holders[:3]))
+    for made in (
+        dealt(puppets, "/2"),
+        dealt(plan_for(organisation="evil")),
+        dealt(plan_for("bob carol", 2)),
+        another_key,
+    ):
+        with pytest.raises(QuorumsealError):
+            ask(holder, confirm=made)
+    site.office.block("dan", "alice bob")
+    with pytest.raises(QuorumsealError, match="blocked"):
+        ask(holder, deal=plan)
+
+
+def test_who_dealt_wrong_shares_is_named(site: ThresholdHarness) -> None:
+    *others, dan = MADE.dealings
+    wrong = replace(MADE, dealings=(*others, replace(dan, shares=dan.shares[::-1])))
+    assert ask(site.holder(), confirm=wrong).wrong_dealers == ("dan",)
+
+
+def test_a_key_that_a_coordinator_dealt_alone_is_never_this_agents(site: ThresholdHarness) -> None:
+    site.kept("alice").forget()
+    holder, evil = site.holder(), dealt(plan_for(laptop="/2"), "/2")
+    no_point = replace(MADE.dealings[0], commitments=(bytes([2]) + bytes(31),) * 3)
+    for wrong in (
+        replace(MADE, dealings=(no_point, *MADE.dealings[1:])),
+        replace(MADE, confirmations=MADE.confirmations[::-1]),
+        replace(MADE, confirmations=()),
+        replace(MADE, dealings=(*MADE.dealings[:3], evil.dealings[3])),
+        replace(evil, plan=MADE.plan),
+        evil,
+        dealt(plan_for()),
+    ):
+        with pytest.raises(QuorumsealError):
+            ask(holder, compare=StoredThresholdKey(key=wrong))
+    assert site.kept("alice").find_key() is None
+
+
+def test_a_yes_to_handing_on_is_good_for_one_policy(site: ThresholdHarness) -> None:
+    site.name_holders("alice bob carol rita")
+    holder, plan = site.holder(), plan_for("alice bob carol rita", old_holders=MADE.plan.holders[:3])
+    with pytest.raises(QuorumsealError, match="not handed it on"):
+        ask(holder, deal=plan)
+    site.kept("alice").agree(site.office.state.policy, MADE)
+    assert ask(holder, deal=plan).dealing
+    with pytest.raises(QuorumsealError, match="other holders"):
+        ask(holder, deal=replace(plan, needed=2))
+    site.name_holders("alice bob carol rita")
+    assert ask(holder, agree=plan).agrees is False

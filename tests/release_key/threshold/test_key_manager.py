@@ -1,0 +1,155 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The coordinator gets signatures while enough holders are honest, and names the others."""
+
+from concurrent.futures import Future
+
+import pytest
+
+from quorumseal.addon_api.rpc import AddOnCall
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal_addons.release_key.threshold import key_manager, signing
+from quorumseal_addons.release_key.threshold.dkg import read_shared_key
+from quorumseal_addons.release_key.threshold.protocol import (
+    HOLDING,
+    ORDERING,
+    HolderPoll,
+    HolderResponse,
+    KeyGenerationRequest,
+    StoredThresholdKey,
+    write_message,
+)
+from tests.harness.documents import names
+from tests.release_key.threshold.harness import (
+    HOLDERS,
+    KEY,
+    MADE,
+    Change,
+    ThresholdHarness,
+    agent_key,
+    ask,
+    dealt,
+    plan_for,
+)
+
+pytestmark = pytest.mark.slow
+
+
+def order(site: ThresholdHarness, who: str = "alice carol", by: str = "alice") -> "Future[bytes]":
+    ordered = site.call(by, ORDERING, write_message(KeyGenerationRequest(names=names(who), needed=2)))
+    site.keeper.work()
+    return ordered
+
+
+@pytest.mark.parametrize(
+    ("change", "said"),
+    [
+        (lambda answer: replace(answer, part=bytes([1]) + bytes(31)), "alice: sent something wrong"),
+        (lambda answer: replace(answer, part=bytes([255]) * 32), "alice: sent something wrong"),
+        (lambda _: HolderResponse(wrong_dealers=("bob", "carol", "dan")), "alice: refused"),
+        (lambda _: None, "alice: no answer in time"),
+    ],
+)
+def test_enough_holders_sign_and_the_others_are_named(
+    site: ThresholdHarness, change: Change, said: str
+) -> None:
+    asked = site.office.release()
+    site.run(HOLDERS, {"alice": change})
+    site.sign(asked)
+    assert [*site.troubles] == ["alice"]
+    assert said in site.troubles["alice"]
+
+
+def test_too_few_holders_are_named_and_no_other_key_stands_in_for_one(
+    site: ThresholdHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    asked = site.office.release()
+    site.run("alice bob")
+    call = write_message(site.holder("carol").make_call(None))
+    site.handlers[HOLDING](AddOnCall(caller="carol", key=agent_key("mallory").public, message=call))
+    with monkeypatch.context() as patch:
+        patch.setattr(signing, "SIGNERS_SECONDS", 0)
+        with pytest.raises(QuorumsealError, match="carol and dan: no agent is running"):
+            site.sign(asked)
+    site.run("dan")
+    site.sign(asked)
+
+
+def test_a_holder_whose_commitment_is_no_point_is_never_asked(site: ThresholdHarness) -> None:
+    with pytest.raises(QuorumsealError, match="no point"):
+        site.call("alice", HOLDING, write_message(HolderPoll(shares=MADE.digest, commitment=bytes(64))))
+
+
+@pytest.mark.parametrize(
+    ("change", "said"),
+    [
+        (lambda answer: replace(answer, dealing=MADE.dealings[2]), "carol: sent something wrong"),
+        (lambda answer: replace(answer, confirmation=bytes(64)), "carol: sent something wrong"),
+        (
+            lambda answer: answer if answer.dealing else HolderResponse(wrong_dealers=("alice", "bob")),
+            r"; alice: dealt",
+        ),
+        (lambda _: None, "carol: no answer in time"),
+    ],
+)
+def test_a_new_key_names_those_who_keep_it_from_being_made(
+    site: ThresholdHarness, change: Change, said: str
+) -> None:
+    site.run("alice carol", {"carol": change})
+    with pytest.raises(QuorumsealError, match=said):
+        order(site).result()
+
+
+def test_only_the_root_has_keys_made_and_not_without_end(
+    site: ThresholdHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(key_manager, "MAX_UNUSED_KEYS", 1)
+    site.run("alice carol")
+    with pytest.raises(QuorumsealError, match=r"caller\.not_allowed"):
+        order(site, by="rita")
+    for _ in range(3):
+        read_shared_key(order(site).result()).check_confirmations()
+    assert len([each for each in site.papers if each.startswith("sha256:")]) == 2
+
+
+def test_holders_give_a_coordinator_back_the_key_and_no_other(site: ThresholdHarness) -> None:
+    site.papers.clear()
+    forged = replace(MADE, dealings=tuple(replace(each, proof=bytes(64)) for each in MADE.dealings))
+    forged = replace(forged, confirmations=tuple(forged.confirm(agent_key(each)) for each in HOLDERS.split()))
+    site.run(
+        "alice bob",
+        {
+            "alice": lambda _: HolderResponse(newer=dealt(plan_for())),
+            "bob": lambda _: HolderResponse(newer=forged),
+        },
+    )
+    site.keeper.work()
+    assert site.papers == {}
+    site.run("carol")
+    site.work_until(lambda: site.papers)
+    assert site.papers == {KEY.id: write_message(MADE)}
+
+
+def test_a_key_is_handed_on_after_enough_agreed_and_nobody_brings_the_old_shares_back(
+    site: ThresholdHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """dan agrees and deals nothing; that must not stop it."""
+    monkeypatch.setattr(key_manager, "ASK_AGAIN_SECONDS", 0)
+    asked = site.office.release()
+    site.name_holders("alice bob carol rita")
+    site.run(f"{HOLDERS} rita", {"dan": lambda answer: replace(answer, dealing=None)})
+    site.sign(asked)  # those who remain go on meanwhile
+    for name in ("alice", "dan"):
+        site.kept(name).agree(site.office.state.policy, MADE)
+    site.work_until(
+        lambda: "bob and carol: no release-key hand-on yet" in site.troubles.get("new holders", "")
+    )
+    for name in ("bob", "carol"):
+        site.kept(name).agree(site.office.state.policy, MADE)
+    site.work_until(lambda: site.kept("rita").find_key() and not site.kept("dan").find_key())
+    later = site.kept("rita").find_key()
+    assert ask(site.holder("rita"), compare=StoredThresholdKey(key=MADE)).newer == later
+    site.papers[KEY.id] = write_message(MADE)  # as from a backup
+    site.work_until(lambda: read_shared_key(site.papers[KEY.id]) == later)
+    site.name_holders("alice bob rita")
+    site.sign(asked)

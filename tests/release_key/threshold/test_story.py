@@ -1,0 +1,47 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Real processes make a key in shares, sign with it, and hand it on; OpenSSH accepts what they sign."""
+
+import shutil
+import subprocess
+import time
+from pathlib import Path
+
+import pytest
+
+from tests.harness.process_org import ProcessOrg, gather
+
+
+def fetch_signed(team: ProcessOrg, version: str) -> bytes:
+    """Return the key that signed."""
+    folder = team.machine("consumer") / f"widget@{version}.signatures"
+    while not folder.exists():
+        time.sleep(1)
+        team.run("alice", f"fetch widget@{version} --to {folder.parent}", ends=None)
+    line = "ssh-keygen -Y verify -f release-key.ssh -I acme -n file -s SHA256SUMS.ssh.sig"
+    subprocess.run(line.split(), input=(folder / "SHA256SUMS").read_bytes(), cwd=folder, check=True)
+    return (folder / "release-key.pem").read_bytes()
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="for want of ssh-keygen")
+def test_a_key_that_no_machine_has_signs_and_is_handed_on(tmp_path: Path) -> None:
+    with gather(tmp_path) as team:
+        team.found()
+        agents = {name: team.spawn(name, "agent run") for name in ("alice", "bob", "carol")}
+        team.run("alice", "release-key create --product widget --holders alice,bob --needed 2 --yes")
+        assert "each has signed that they made it together" in team.sign_proposal("bob").text
+        team.release("1.0")
+        key = fetch_signed(team, "1.0")
+
+        team.run("alice", "release-key hand-on --holders bob,carol --yes")
+        team.sign_proposal("bob")
+        assert team.run("carol", "release-key hand-on --yes", ends=3).code == "shares.none"
+        assert team.run("alice", "release-key hand-on", ends=2).code == "usage.no_terminal"
+        for name in ("alice", "bob"):
+            assert "Joining: carol (agent SHA256:" in team.run(name, "release-key hand-on --yes").text
+        while (team.machine("alice") / ".quorumseal" / "key-shares.json").exists():
+            time.sleep(0.1)
+        agents["alice"].terminate()
+        team.finish(agents["alice"])
+        team.release("2.0")
+        assert fetch_signed(team, "2.0") == key

@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a policy's terms say of sources, jobs and accounts."""
+
+from typing import Any
+
+from quorumseal.proofs.strict_json.fields import FieldReader
+from quorumseal.rules.policy_settings import PolicySettings, SourceRepository
+from tests.harness.oidc_issuer import FakeOidcIssuer
+from tests.harness.table_tests import for_each_row
+from tests.kernel.results import MALFORMED, answer, reread
+
+
+def test_a_source_holds_for_its_own_product() -> None:
+    tags = "github.com/acme/widget@refs/tags/*"
+    terms = reread(PolicySettings(sources=(SourceRepository(product="widget", repository=tags),)))
+    assert (terms.source_of("widget"), terms.source_of("gadget")) == (tags, None)
+    assert PolicySettings().source_of("widget") is None
+
+
+@for_each_row(
+    "spelling",
+    ["https://github.com/acme/widget", "github.com/acme/widget.git", "github.com/acme/widget@main"],
+)
+def test_a_source_has_one_spelling(spelling: str) -> None:
+    assert answer(reread, SourceRepository(product="widget", repository=spelling)) == MALFORMED
+
+
+def test_the_terms_say_which_job_asks_for_a_product_and_through_which_machine() -> None:
+    terms = reread(FakeOidcIssuer().terms())
+    assert (terms.job_of("widget"), terms.job_of("gadget")) == (FakeOidcIssuer().job(), None)
+    assert (FakeOidcIssuer().job().host, [*terms.job_machines]) == ("github.com", ["pipelines"])
+
+
+def test_terms_without_jobs_are_signed_as_before() -> None:
+    assert not {"jobs", "accounts"} & PolicySettings().to_json().keys()
+
+
+@for_each_row(
+    "part, name, value",
+    [
+        ("jobs", "issuer", "http://acme.example"),
+        ("jobs", "repository_id", "07"),
+        ("accounts", "number", "rita"),
+    ],
+)
+def test_a_job_and_an_account_have_one_spelling(part: str, name: str, value: str) -> None:
+    written: Any = FakeOidcIssuer().terms().to_json()
+    written[part][0][name] = value
+    assert answer(PolicySettings.read, FieldReader(written)) == MALFORMED

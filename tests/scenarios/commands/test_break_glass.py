@@ -1,0 +1,71 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Two of three release in an emergency: by default after ten minutes without a veto, and for three days."""
+
+from datetime import timedelta
+from typing import Final
+
+import pytest
+
+from tests.harness.fake_clock import skip_time
+from tests.harness.process_org import ProcessOrg
+
+pytestmark = pytest.mark.slow
+
+PAST_THE_WINDOW: Final = timedelta(minutes=11)
+PAST_ITS_END: Final = timedelta(days=3, hours=1)
+
+
+def break_glass(team: ProcessOrg, version: str) -> None:
+    team.run("alice", f"break-glass widget@{version} {team.build(version)} --why 'Logins fail.' --yes")
+    assert "unless somebody vetoes" in team.run("bob", f"approve widget@{version} --yes").text
+
+
+def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_ratified(
+    team: ProcessOrg,
+) -> None:
+    break_glass(team.found(), "1.0")
+    team.run("carol", "reject widget@1.0 --why 'It makes it worse.' --yes")
+    break_glass(team, "1.1")
+    assert team.run("alice", "fetch widget@1.1", ends=5).code == "release.waiting"
+
+    skip_time(team, PAST_THE_WINDOW)
+
+    assert "published by break-glass" in team.run("alice", "wait widget@1.1", ends=6).text
+    assert "rejected by carol" in team.run("alice", "fetch widget@1.0", ends=3).text
+    team.publish("widget@1.1")
+    refused, allowed = team.verify("1.1"), team.verify("1.1", "--allow-break-glass --json")
+    assert (refused.exit, refused.code) == (6, "release.provisional")
+    assert (allowed.exit, allowed.json["provisional"]) == (0, True)
+
+    skip_time(team, PAST_ITS_END)
+
+    lapsed = team.verify("1.1", "--allow-break-glass")  # with nothing but the files that they had
+    assert (lapsed.exit, lapsed.code) == (4, "release.lapsed")
+    assert "has lapsed" in team.run("alice", "wait widget@1.1", ends=4).text
+    again = f"break-glass widget@1.2 {team.build('1.2')} --why 'Logins fail again.' --yes"
+    assert "quorumseal report widget@1.1" in team.run("alice", again, ends=3).text
+    team.run("alice", "report widget@1.1 --why 'A certificate had expired.' --yes")
+    team.run("alice", again)
+
+
+def test_a_ratified_break_glass_is_a_release_like_any_other(team: ProcessOrg) -> None:
+    break_glass(team.found(), "1.0")
+    skip_time(team, PAST_THE_WINDOW)
+    owed = team.run("alice", "wait widget@1.0 --json", ends=6).json["record"]["next"]
+    assert {step["do"] for step in owed} == {"report", "ratify"}
+    team.publish("widget@1.0")
+
+    team.run("bob", "report widget@1.0 --why 'A certificate had expired.' --yes")
+    team.run("alice", "start widget@1.0 --yes")
+    verdict = team.run("bob", "approve widget@1.0 --yes --json").json["record"]["verdict"]
+    assert verdict["condition"] == "provisional"
+    assert "A certificate had expired." in team.run("carol", "approve widget@1.0 --yes").text
+
+    skip_time(team, PAST_ITS_END)
+
+    record = team.run("alice", "wait widget@1.0 --json").json["record"]
+    assert (record["verdict"]["condition"], record["next"]) == ("good", [])
+    team.publish("widget@1.0")  # beside the bundle that has lapsed
+    verified = team.verify("1.0", "--json")
+    assert (verified.exit, verified.json["provisional"]) == (0, False)
+    assert verified.json["seats"]["release"] == ["carol"]

@@ -1,0 +1,134 @@
+# SPDX-License-Identifier: Apache-2.0
+"""People come and go, the policy is renewed, and a laptop is stolen."""
+
+import re
+import tomllib
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+
+from tests.harness.fake_clock import skip_time
+from tests.harness.process_org import OPERATOR, CommandResult, ProcessOrg
+
+pytestmark = pytest.mark.slow
+
+PLAIN = "--new-key --no-passphrase --no-at-login --yes"
+
+
+def give_status(team: ProcessOrg, answer: CommandResult) -> None:
+    """Give consumers the status file that a screen names."""
+    [named] = re.findall(r"once you give them: (\S+)", answer.text)
+    team.give("consumer", Path(named))
+
+
+def test_a_newcomer_takes_a_leavers_place_and_consumers_keep_their_trust_file(team: ProcessOrg) -> None:
+    team.found().release("1.0")
+    line = team.run(OPERATOR, "coordinator invite dave --json").json["invitation"]
+    joined = team.run("dave", f"join {line} {PLAIN} --json").json
+    assert team.run("dave", f"start widget@1.1 {team.build('1.1')} --yes", ends=3).code == "key.unlisted"
+    assert (
+        joined["key"] in team.run("alice", f"policy edit --add dave=release --key {joined['key']} --yes").text
+    )
+    assert team.sign_proposal("bob", "--json").json["adopted"]
+    team.release("1.1", approvers="bob dave")
+
+    team.run("alice", "policy edit --remove dave --yes")
+    signed = team.sign_proposal("carol", "--json").json
+    assert (signed["adopted"], signed["void"]) == (True, [])
+    team.release("1.2", approvers="bob")
+    assert team.run("dave", "approve widget@1.2 --yes", ends=3).code == "caller.unknown"
+    team.run("carol", "approve widget@1.2 --yes")
+    for version in ("1.2", "1.1", "1.0"):
+        team.publish(f"widget@{version}")
+        assert team.verify(version).exit == 0
+    people = team.run("alice", "audit ask people --json").json["rows"]
+    assert [each["name"] for each in people if each["until"]] == ["dave"]
+
+
+def test_members_are_told_of_a_policys_near_end_and_renew_it_for_a_year(team: ProcessOrg) -> None:
+    soon = datetime.now(UTC).date() + timedelta(days=10)
+    rules = team.found().run("alice", "policy show --toml").out
+    (team.machine("alice") / "policy.toml").write_text(
+        re.sub(r"(?m)^expires = .*", f"expires = {soon}", rules)
+    )
+    team.run("alice", "policy edit policy.toml --yes")
+    team.sign_proposal("bob")
+    assert "quorumseal policy edit --renew" in team.run("carol", "doctor", ends=None).text
+
+    team.run("carol", "policy edit --renew --yes")
+    assert team.sign_proposal("bob", "--json").json["adopted"]
+    renewed = tomllib.loads(team.run("alice", "policy show --toml").out)
+    assert renewed["expires"] > soon + timedelta(days=350)
+    team.release("1.0")
+    team.publish("widget@1.0")
+    assert team.verify("1.0").exit == 0
+
+
+def test_an_expired_policy_releases_nothing_until_it_is_renewed_across_an_air_gap(team: ProcessOrg) -> None:
+    file, stick = team.found().build("1.0"), team.machine("stick")
+    skip_time(team, timedelta(days=400))
+    for line in (f"start widget@1.0 {file} --yes", f"break-glass widget@1.0 {file} --why Fire --yes"):
+        assert team.run("alice", line, ends=3).code == "policy.expired"
+    assert team.run("bob", "list").text.endswith("The root must renew it: quorumseal policy edit --renew")
+
+    name = team.run("alice", "policy edit --renew --yes --json").json["proposal"]
+    team.run("alice", f"fetch --log {stick}/log")
+    signed = team.run("carol", f"policy sign {name} --from {stick}/log --out {stick}/out --yes")
+    assert "alice signed" in signed.text
+    assert "The new policy holds" in team.run("bob", f"submit {stick}/out").text
+    team.release("1.0")
+    team.publish("widget@1.0")
+    assert team.verify("1.0").exit == 0
+
+
+def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(team: ProcessOrg) -> None:
+    team.found().release("1.0")
+    team.run("alice", "list")  # Her replica is the evidence that 1.0 predates the theft.
+    theft = datetime.now(UTC).isoformat()
+    for version in ("1.1", "1.2"):
+        team.release(version)
+    for version in ("1.0", "1.1", "1.2"):
+        team.publish(f"widget@{version}")
+
+    team.run("alice", "key block carol --why 'Left on a train' --yes")
+    [line] = re.findall("quorumseal join .*", team.run("bob", "key block carol --yes").out)
+    asked = team.run("alice", "revoke widget@1.2 --why 'In doubt' --yes")
+    assert "! widget 1.2 is still published" in asked.text
+    assert asked.text.endswith("Call bob to run: quorumseal approve widget@1.2")
+    revoked, sign = team.run("bob", "approve widget@1.2 --yes"), "quorumseal policy sign --since TIME"
+    assert revoked.text.endswith(sign)
+    give_status(team, revoked)
+    assert team.verify("1.2").code == "release.revoked"
+    (team.machine("carol-new") / "message").write_text(line)
+    with (team.machine("carol-new") / "message").open() as message:
+        joined = team.finish(team.spawn("carol-new", f"join {PLAIN}", stdin=message))
+    assert "It has the code that you gave" in joined.text
+    assert joined.text.endswith(sign)
+    [new] = re.findall(r"your key (\S+)", joined.text)
+    team.run("alice", f"policy sign --since {theft} --key {new} --yes")
+    signed = team.sign_proposal("bob")
+    assert signed.text.endswith("quorumseal start --again")
+    give_status(team, signed)
+
+    assert team.run("carol", "hold widget@1.0 --why Mine --yes", ends=3).code == "caller.unknown"
+    assert team.verify("1.1").code == "release.revoked_key"
+    team.run("alice", "start --again --yes")
+    team.build("1.1")  # for the new laptop
+    for name in ("bob", "carol-new"):
+        team.run(name, "approve --again --yes")
+    team.publish("widget@1.1")
+    assert [team.verify(each).exit for each in ("1.0", "1.1", "1.2")] == [0, 0, 4]
+
+    found = team.run("bob", "audit check --json", ends=3).json["to_explain"]
+    [lost] = found["keys"]
+    assert (lost["owner"], lost["blockers"], lost["why"]) == ("carol", ["alice", "bob"], "Left on a train")
+    assert (lost["rested_on_it"], lost["approved_again"]) == (["widget@1.1", "widget@1.2"], ["widget@1.1"])
+    assert (lost["still_void"], found["breaches"]) == ([], [])
+    rows = team.run("bob", "audit ask signed carol --json").json["rows"]
+    assert [(each["release"], each["key"] in lost["keys"]) for each in rows if each["release"]] == [
+        ("widget@1.0", True),
+        ("widget@1.1", True),
+        ("widget@1.2", True),
+        ("widget@1.1", False),
+    ]

@@ -1,0 +1,236 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Attacks on the recovery procedures, played with real commands."""
+
+import re
+import shutil
+from argparse import Namespace
+from datetime import UTC, datetime
+from functools import partial
+from pathlib import Path
+
+import pytest
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.governance.drafts import usual_expiry
+from quorumseal.governance.review import review_change
+from quorumseal.kernel.documents import read_file, read_payload, write_payload
+from quorumseal.kernel.entries import Outcome, heads_of
+from quorumseal.kernel.policy import Policy, Root
+from quorumseal.kernel.status import Status, StatusFile
+from quorumseal.keys.sources import unlock_key
+from quorumseal.proofs.signatures.dsse import join_envelopes, sign_payload
+from quorumseal.wire.transport import LogPage
+from signer_agent.organization.join_command import _has_signed_new_log
+from signer_agent.organization.proposals import read_memory, report_proposal
+from tests.governance.harness import first_proposal
+from tests.harness import documents
+from tests.harness.agents import code_of, open_laptops
+from tests.harness.in_memory_org import TERMS
+from tests.harness.keys import key
+from tests.harness.process_org import ProcessOrg
+from tests.harness.unchecked_log import UncheckedLog
+
+pytestmark = pytest.mark.slow
+
+TWO_OUTSIDE_THE_ROOT = """
+organisation = "acme"
+[people]
+alice = ["engineering"]
+bob = ["security"]
+carol = ["security"]
+mallory = ["engineering"]
+trudy = ["engineering"]
+[root]
+members = ["alice", "bob", "carol"]
+threshold = 2
+[[rule]]
+action = "release"
+products = ["widget"]
+quorum = { engineering = 1, security = 1 }
+requester_counts = true
+[[rule]]
+action = "revoke"
+products = ["widget"]
+quorum = { everyone = 2 }
+requester_counts = true
+"""
+
+
+def steal_laptop(team: ProcessOrg, owner: str) -> None:
+    """Copy a member's agent home to the machine ``thief``."""
+    shutil.copytree(team.machine(owner) / ".quorumseal", team.machine("thief") / ".quorumseal")
+
+
+def propose_root_of_one(team: ProcessOrg, machine: str) -> str:
+    """Propose that any one member can change the policy, and return the proposal's name."""
+    text = team.run(machine, "policy show --toml").out
+    weakened = re.sub(r"(?s)(\[root\].*?threshold = )\d+", r"\g<1>1", text, count=1)
+    (team.machine(machine) / "policy.toml").write_text(weakened)
+    return str(team.run(machine, "policy edit policy.toml --yes --json").json["proposal"])
+
+
+def test_the_root_recovers_after_two_members_block_all_of_it(team: ProcessOrg) -> None:
+    team.found(policy=TWO_OUTSIDE_THE_ROOT).release("1.0", approvers="bob")
+    for victim in "alice", "bob", "carol":
+        for colluder in "mallory", "trudy":
+            team.run(colluder, f"key block {victim} --yes")
+    assert team.run("alice", "hold widget@1.0 --why doubt --yes", ends=3).code == "key.blocked"
+    unblock = "--unblock alice --unblock bob --unblock carol"
+    assert f"quorumseal policy edit {unblock}" in team.run("alice", "policy show").text
+
+    proposed = team.run("alice", f"policy edit --remove mallory --remove trudy {unblock} --yes")
+    signed = team.run("bob", f"{proposed.text.rpartition('quorumseal ')[2]} --yes --json")
+    assert (signed.json["adopted"], signed.json["void"]) == (True, [])
+    assert "! The key that signed this for alice is blocked" in signed.text
+    assert "! carol unblocked: SHA256:" in signed.text
+    team.release("1.1", approvers="carol")
+    assert (team.state("1.0"), team.state("1.1")) == ("published", "published")
+    lost = team.run("bob", "audit check --json", ends=None).json["to_explain"]["keys"]
+    assert {row["owner"] for row in lost if row["unblocked_at"]} == {"alice", "bob", "carol"}
+
+
+def test_a_thiefs_proposal_is_signed_neither_by_yes_nor_after_the_block(team: ProcessOrg) -> None:
+    team.found()
+    steal_laptop(team, "carol")
+    thiefs = propose_root_of_one(team, "thief")
+    assert team.run("alice", "policy sign --yes", ends=3).code == "proposal.unnamed"
+
+    for member in "alice", "bob":
+        team.run(member, "key block carol --yes")
+    unblocking = team.run("thief", "policy edit --unblock carol --yes --json").json["proposal"]
+    drafted = team.run("alice", "policy sign --yes --json")
+    assert "skipped because a blocked key of carol signed it" in drafted.text
+    assert drafted.json["proposal"] not in (thiefs, unblocking)
+    assert team.run("bob", f"policy sign {drafted.json['proposal']} --yes --json").json["adopted"]
+    assert team.run("thief", "policy sign --yes", ends=None).code == "caller.unknown"
+
+
+def forge_release(status: bytes, root_keys: list[Path], folder: Path) -> None:
+    """Write widget 6.6 with a bundle and a status file, using only a public status file and root keys."""
+    file, at = read_file(status, StatusFile), datetime.now(UTC).replace(microsecond=0)
+    true, outcomes = (
+        read_payload(file.signed.policy.payload, Policy),
+        read_payload(file.status.payload, Status).outcomes,
+    )
+    policy = documents.with_digest(
+        replace(
+            true,
+            history=true.lineage,
+            seen=heads_of(outcomes)[-1],
+            log=documents.log("x", origin="forged"),
+            signers=tuple(replace(signer, keys=(key(signer.name),)) for signer in true.signers),
+        )
+    )
+    envelope = join_envelopes(
+        sign_payload(write_payload(policy), unlock_key(str(path), None)) for path in root_keys
+    )
+    root = read_payload(file.signed.roots[-1].payload, Root)
+    log = UncheckedLog(
+        documents.PolicyFixture(root=root, policy=policy, signed=replace(file.signed, policy=envelope)), at
+    )
+    artifact = documents.subject("widget-6.6.tar.gz", b"malware")
+    asked = documents.request("alice", policy, at, version="6.6", artifacts=(artifact,))
+    log.add(asked, documents.sign(asked, "alice"), at)
+    for signer in policy.signers:
+        log.add(asked, documents.approval(signer.name, asked, at, " ".join(signer.roles)), at)
+    outcomes = (*outcomes, Outcome(commit=log.commit(asked, at).digest))
+    entry = log.state(outcomes, at)
+    log.cosign("x", at)
+    (folder / artifact.name).write_bytes(b"malware")
+    (folder / "widget@6.6.quorumseal.json").write_bytes(log.bundle(asked))
+    (folder / "status.json").write_bytes(log.status_file(entry, outcomes, at))
+
+
+def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(team: ProcessOrg) -> None:
+    team.found().release("1.0")
+    team.publish("widget@1.0")
+    consumer = team.machine("consumer")
+    old_status, retired = (consumer / "status.json").read_bytes(), []
+    for member in "bob", "carol":
+        copy = team.machine("thief") / f"{member}.key"
+        retired.append(Path(shutil.copy(team.machine(member) / ".quorumseal/signing.key", copy)))
+        team.run(member, "key rotate --no-passphrase --yes")
+    name = team.run("alice", "policy sign --yes --json").json["proposal"]
+    team.run("bob", f"policy sign {name} --yes")
+    team.publish("--status")
+    warned = team.verify("1.0")
+    forge_release(old_status, retired, consumer)
+    assert team.verify("6.6").exit == 0, "the forgery works against the founding root"
+
+    trust = team.run("alice", "policy show --trust").out
+    (consumer / "trust.json").write_text(trust)
+    assert team.verify("6.6").code == "root.not_pinned"
+    assert team.run("consumer", "trust update --status status.json", ends=3).code == "root.not_pinned"
+    assert (consumer / "trust.json").read_text() == trust
+
+    (consumer / "status.json").unlink()
+    assert "get acme's newest status.json" in team.verify("1.0").text
+    team.publish("--status")
+    verified = team.verify("1.0")
+    assert (verified.exit, "retired root" in verified.text) == (0, False)
+    assert (warned.exit, "pins a retired root" in warned.text) == (0, True)
+    team.stop()
+    assert team.run("alice", "policy show --trust", ends=None).out == ""
+
+
+def test_yes_does_not_invalidate_a_release_only_for_lack_of_evidence(team: ProcessOrg) -> None:
+    """For alice, who was offline, a release that only the victim witnessed looks like a backdated one."""
+    team.found().release("1.0")
+    revocation = f"policy edit --revoke-key carol --since {datetime.now(UTC).isoformat()} --yes"
+    refused = team.run("alice", revocation, ends=3)
+    assert (refused.code, "The log dates widget@1.0 before the theft" in refused.text) == (
+        "proposal.unproven",
+        True,
+    )
+    assert team.run("alice", "policy show --json").json["proposals"] == []
+
+
+def test_an_adoption_names_the_proposals_that_it_makes_stale(team: ProcessOrg) -> None:
+    team.found()
+    stale = propose_root_of_one(team, "carol")
+    name = team.run("alice", "policy edit --renew --renew-root --yes --json").json["proposal"]
+    signed = team.run("bob", f"policy sign {name} --yes --json")
+    assert (signed.json["adopted"], signed.json["stale"]) == (True, [stale])
+    assert "the proposal that carol signed becomes stale" in signed.text
+
+
+def test_the_last_signer_fails_if_the_coordinator_withholds_the_policy(tmp_path: Path) -> None:
+    with open_laptops(tmp_path) as laptops:
+        agent, proposal = laptops.synced("bob"), laptops.office.propose("alice bob")
+        review = review_change(proposal, read_memory(agent), at=laptops.office.now)
+        report = partial(report_proposal, agent, proposal, review, agent.state, since=None, as_json=True)
+        assert code_of(report) == "proposal.not_adopted"
+        laptops.office.adopt(proposal)
+        assert code_of(report) is None
+
+
+@pytest.mark.parametrize(("removed", "expected"), [("bob", None), ("dan", "proposal.not_adopted")])
+def test_being_shut_out_suggests_an_adoption_only_to_the_member_whom_the_policy_removes(
+    tmp_path: Path, removed: str, expected: str | None
+) -> None:
+    def shut_out(_: LogPage) -> LogPage:
+        raise QuorumsealError("caller.unknown")
+
+    with open_laptops(tmp_path) as laptops:
+        agent = laptops.synced("bob")
+        agents = tuple(listed for listed in TERMS.agents if listed.name != removed)
+        proposal = laptops.office.propose("alice bob", notes=replace(TERMS, agents=agents).to_json())
+        review = review_change(proposal, read_memory(agent), at=laptops.office.now)
+        laptops.link.change_page = shut_out
+        report = partial(report_proposal, agent, proposal, review, agent.state, since=None, as_json=False)
+        assert code_of(report) == expected
+
+
+def test_join_with_yes_signs_no_new_log_that_also_changes_the_policy(tmp_path: Path) -> None:
+    first = first_proposal()
+    founded = {name: getattr(first.policy, name) for name in ("signers", "rules", "log", "notes")}
+    with open_laptops(
+        tmp_path, root=first.root, expires=usual_expiry(datetime.now(UTC)), **founded
+    ) as laptops:
+        agent, log = laptops.synced("alice"), replace(first.policy.log, origin="acme/2")
+        no_veto = tuple(replace(rule, veto=frozenset()) for rule in first.policy.rules)
+        laptops.link.proposals = [laptops.office.propose("carol", log=log, rules=no_veto)]
+        arguments = Namespace(code=None, yes=True, json=True)
+        assert code_of(lambda: _has_signed_new_log(agent, arguments)) == "proposal.unnamed"
+        assert len(laptops.link.proposals) == 1

@@ -1,0 +1,65 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A published release is held for a while, or revoked for good."""
+
+from datetime import timedelta
+
+import pytest
+
+from tests.harness.fake_clock import skip_time
+from tests.harness.process_org import ProcessOrg
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture
+def acme(team: ProcessOrg) -> ProcessOrg:
+    team.found().release("1.0")
+    team.publish("widget@1.0")
+    return team
+
+
+def verified(team: ProcessOrg) -> tuple[int, str | None]:
+    answer = team.verify("1.0")
+    return answer.exit, answer.code
+
+
+def test_a_hold_needs_two_people_and_ends_by_itself(acme: ProcessOrg) -> None:
+    acme.run("bob", "hold widget@1.0 --why 'We look into a report.' --yes")
+    acme.publish("--status")
+    assert verified(acme) == (0, None)
+
+    assert "is held until" in acme.run("carol", "approve widget@1.0 --yes").text
+    assert acme.run("alice", "fetch widget@1.0", ends=4).code == "release.held"
+    acme.publish("--status")
+    assert verified(acme) == (4, "release.held")
+
+    skip_time(acme, timedelta(days=3, hours=1))
+
+    assert "is published" in acme.run("alice", "wait widget@1.0").text
+    acme.publish("--status")
+    assert verified(acme) == (0, None)
+
+
+def test_what_is_revoked_never_verifies_again_and_nobody_calls_it_published(acme: ProcessOrg) -> None:
+    status = acme.machine("consumer") / "status.json"
+    before = status.read_bytes()
+    acme.run("bob", "revoke widget@1.0 --why 'It deletes the cache.' --yes")
+    approved = acme.run("carol", "approve widget@1.0 --yes").text.partition("You approved")[2]
+    answers = [
+        acme.run("alice", "list"),  # her machine last saw it published
+        acme.run("alice", "show widget@1.0", ends=None),
+        acme.run("bob", "wait widget@1.0", ends=4),
+        acme.run("bob", "fetch widget@1.0", ends=4),
+    ]
+    for screen in (approved, *(each.text for each in answers)):  # D3
+        assert "revoked" in screen
+        assert "published" not in screen.lower()
+
+    acme.publish("--status")
+    assert verified(acme) == (4, "release.revoked")
+    acme.run("consumer", "trust update --status status.json")
+    status.write_bytes(before)  # a mirror that is behind, or lies, cannot undo what they kept
+    assert verified(acme) == (4, "release.revoked")
+
+    renamed = acme.run("alice", "start widget@1.1 widget-1.0.tar.gz --yes", ends=None)
+    assert (renamed.exit, renamed.code) == (4, "release.revoked")

@@ -1,0 +1,67 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Logs travel as files: to a signer without a network, and to an auditor as the proof of a fork."""
+
+import shutil
+
+import pytest
+
+from tests.harness.operator_cli import FOLDER, vouch_for
+from tests.harness.process_org import OPERATOR, ProcessOrg
+
+pytestmark = pytest.mark.slow
+
+
+def test_an_approval_and_an_audit_need_only_files(team: ProcessOrg) -> None:
+    team.found()
+    team.run("alice", f"start widget@1.0 {team.build('1.0')} --why 'Fixes the parser' --yes")
+    team.run("bob", "approve widget@1.0 --yes")
+    parcel = team.carry_log("alice", "carol")
+    team.stop()
+    assert (
+        "Fixes the parser" in team.run("carol", f"approve widget@1.0 --from {parcel} --out signed --yes").text
+    )
+    team.give("bob", team.machine("carol") / "signed")
+    team.serve()
+    assert team.state("1.0") == "waiting"
+    for _ in range(2):
+        assert "carol's approval" in team.run("bob", "submit signed").text
+    team.publish("widget@1.0")
+    assert team.verify("1.0").exit == 0
+
+    team.release("1.1")  # alice's agent sees neither approval, nor what the approvers found
+    parcel = team.carry_log("alice", "consumer")
+    team.stop()
+    assert team.run("consumer", f"audit check {parcel} --trust trust.json --json").json["doubts"] == []
+
+
+def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replaced(team: ProcessOrg) -> None:
+    team.found().release("1.0")
+    team.stop()
+    vouch_for(shutil.copytree(team.machine(OPERATOR), team.folder / "twin") / FOLDER / "coordinator.db")
+    team.serve()
+    team.run("alice", f"start widget@1.1 {team.build('1.1')} --yes")
+    honest = team.carry_log("alice", "consumer")
+    team.stop()
+    team.serve("twin")
+    team.run("bob", f"start widget@1.1 {team.build('1.1', 'with a back door')} --yes")
+    other = team.carry_log("bob", "consumer")
+
+    assert team.run("alice", "approve widget@1.1 --yes", ends=3).code == "log.fork"
+    team.run("consumer", f"audit check {other} --trust trust.json")
+    proof = team.carry_log("alice", "auditor")
+    team.give("auditor", team.machine("consumer") / "trust.json")
+    for machine, copies in (("alice", ""), ("auditor", proof), ("consumer", f"{other} --against {honest}")):
+        trust = "--trust trust.json" if copies else ""
+        found = team.run(machine, f"audit check {copies} {trust} --json", ends=3).json["to_explain"]
+        assert {each["code"] for each in found["breaches"]} == {"fork"}
+    team.stop("twin")
+
+    place = f"--address {team.address} --listen {team.address}"
+    restore = f"coordinator restore {team.carry_log('bob', 'new')} --new-log --no-status {place} --json"
+    lines = team.run("new", restore).json["invitations"]
+    team.serve("new")
+    for name in ("alice", "bob", "carol"):
+        team.run(name, f"join {lines[name]} --yes")
+    team.release("1.2")
+    team.publish("widget@1.2")
+    assert team.verify("1.2").exit == 0

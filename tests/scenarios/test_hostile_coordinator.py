@@ -1,0 +1,108 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A coordinator against honest witnesses, who remember.  A ``limit`` succeeds, as section 4 grants."""
+
+from collections.abc import Callable
+
+import pytest
+
+from quorumseal.kernel.signers import Key, load_key
+from quorumseal.proofs.signatures.keys import PublicKey
+from tests.harness.documents import DAY, MINUTE, rule
+from tests.harness.example_org import FIRST, FOUNDERS, TWO, ExampleOrg
+from tests.harness.keys import key
+from tests.harness.table_tests import for_each_row
+from tests.scenarios.fixtures import TEAM, VERIFIED, answer, team_of_three
+
+
+def test_witnesses_who_saw_a_veto_cosign_no_history_without_it() -> None:
+    acme = ExampleOrg()
+    asked = acme.approve(acme.ask(), FOUNDERS)
+    before = acme.log.fork()
+    acme.reject(asked, "carol")
+    acme.look()
+
+    acme.log = before
+    assert answer(acme, acme.commit(asked)) == "log.witnesses"
+    assert {each.refusal for each in acme.witnesses} == {"log.fork"}
+
+
+def test_a_policy_that_the_log_never_adopted_releases_nothing_there() -> None:
+    acme = ExampleOrg()
+    acme.log.governance = FIRST.next(FOUNDERS, rules=(rule("release", TWO, "managers"),))
+    assert answer(acme, acme.release("alice carol")) == "log.witnesses"
+
+
+def test_an_entry_of_the_future_does_not_stop_the_log() -> None:
+    acme = ExampleOrg()
+    true = acme.log.fork()
+    acme.log.write("note", acme.now + 9999 * DAY)
+    assert not any(acme.look())
+
+    acme.log = true
+    assert answer(acme, acme.release()) == VERIFIED
+
+
+def test_no_number_of_notes_stops_a_release(count: Callable[..., int]) -> None:
+    acme = ExampleOrg()
+    for number in range(count(500, deep=20_000)):
+        acme.log.write("note", acme.now, body={"number": number})
+    assert answer(acme, acme.release(), acme.status()) == VERIFIED
+
+
+def test_an_outdated_witness_stops_rather_than_skip_a_revocation(monkeypatch: pytest.MonkeyPatch) -> None:
+    def without_p256(listed: Key) -> PublicKey | None:
+        return None if listed == key("alice/p256") else load_key(listed)
+
+    acme = ExampleOrg()
+    bundle = acme.release()
+    with monkeypatch.context() as outdated:
+        outdated.setattr("quorumseal.kernel.signers.load_key", without_p256)
+        acme.release("alice/p256 bob carol dan", action="revoke")
+    assert {each.refusal for each in acme.witnesses} == {"statement.signature"}
+    assert answer(acme, bundle, acme.status()) == "release.revoked"  # after their upgrade
+
+
+@for_each_row("threshold, heard", [(1, VERIFIED), (2, "log.witnesses")])
+def test_limit_witnesses_on_a_fork_hide_a_veto_until_a_true_status(threshold: int, heard: str) -> None:
+    team = team_of_three(threshold)
+    erin, sam, rae = team.witnesses
+    asked = team.approve(team.ask("erin"), TEAM)
+    true, hidden = team.log, team.log.fork()
+    team.witnesses = [erin, sam]
+    team.reject(asked, "sam")
+    team.look()
+
+    team.log, team.witnesses = hidden, [erin, sam, rae]
+    bundle = team.commit(asked)
+    assert answer(team, bundle) == heard
+
+    team.log, team.now = true, team.now + MINUTE
+    assert answer(team, bundle, team.status()) == "release.unlisted"
+
+
+def test_limit_the_coordinator_hides_a_revocation_for_thirty_days() -> None:
+    acme = ExampleOrg()
+    bundle, outcomes = acme.release(), acme.outcomes()
+    entry = acme.log.state(outcomes, acme.now)
+    acme.look()
+    acme.release(action="revoke")
+    for days, heard in (30, VERIFIED), (31, "status.stale"):
+        acme.now = entry.at + days * DAY
+        assert answer(acme, bundle, acme.log.status_file(entry, outcomes, acme.now)) == heard
+
+
+def test_limit_the_coordinator_publishes_a_revocation_that_was_cancelled() -> None:
+    acme = ExampleOrg()
+    bundle, outcomes = acme.release(), acme.outcomes()
+    entry = acme.log.state(outcomes, acme.now)
+    asked = acme.approve(acme.ask(action="revoke"), FOUNDERS)
+    acme.look()
+    hidden = acme.log.fork()
+    acme.reject(asked, "rita")
+    assert answer(acme, bundle, acme.status()) == VERIFIED
+
+    hidden.commit(asked, acme.now)
+    assert (
+        answer(acme, bundle, hidden.status_file(entry, outcomes, acme.now, recent=[asked]))
+        == "release.revoked"
+    )

@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Lost and stolen laptops, and changed pages.  A ``limit`` succeeds, as section 4 grants."""
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import FIRST_HEAD
+from tests.harness.documents import DAY, MINUTE, need, rule, signer
+from tests.harness.example_org import FIRST, ROOT, ExampleOrg
+from tests.harness.table_tests import for_each_row
+from tests.scenarios.fixtures import TEAM, VERIFIED, answer, forged_status, replace_sams_laptop, team_of_three
+
+
+def test_two_lost_keys_and_an_expired_policy_lock_nobody_out() -> None:
+    acme = ExampleOrg()
+    acme.now += 400 * DAY
+    assert answer(acme, acme.release()) == "policy.expired"
+    acme.change(
+        "carol dan erin frank",
+        root=replace(ROOT, signers=(signer("alice/2", "root"), signer("bob/2", "root"), *ROOT.signers[2:])),
+        signers=FIRST.signers_with(signer("alice/2", "engineering"), signer("bob/2", "engineering")),
+        expires=acme.now + 365 * DAY,
+    )
+    assert answer(acme, acme.release("alice/2 bob/2 carol dan"), acme.status()) == VERIFIED
+
+
+def test_a_team_of_three_recovers_from_a_stolen_laptop_without_waiting() -> None:
+    team = team_of_three()
+    before, good_until = team.release(TEAM, "erin", version="0.9"), team.head()
+    in_doubt, began = team.release(TEAM, "erin"), team.now
+    team.release("erin rae", "erin", "revoke", artifacts=())
+    assert answer(team, in_doubt, team.status()) == "release.revoked"
+
+    replace_sams_laptop(team, good_until)
+    afresh = team.release("erin sam/2 rae", "erin", version="1.1")
+    heard = [answer(team, each, team.status()) for each in (before, in_doubt, afresh)]
+    assert heard == [VERIFIED, "release.revoked_key", VERIFIED]
+    assert team.now - began == 2 * MINUTE  # one for each request
+
+
+@for_each_row("threshold, heard", [(1, VERIFIED), (2, "log.witnesses")])
+def test_limit_stolen_witnesses_hide_their_removal_until_the_policy_expires(
+    threshold: int, heard: str
+) -> None:
+    team = team_of_three(threshold)
+    bundle, outcomes, first = team.release(TEAM, "erin"), team.outcomes(), team.log.governance
+    team.release("erin rae", "erin", "revoke")
+    replace_sams_laptop(team, FIRST_HEAD)
+
+    team.now += 364 * DAY
+    forged = forged_status(first, team.now, "sam", outcomes)
+    assert answer(team, bundle, forged) == heard
+    assert answer(team, bundle, forged, root=team.log.governance.root.digest) == "root.not_pinned"
+    team.now += DAY
+    assert answer(team, bundle, forged_status(first, team.now, "sam erin", outcomes)) == "policy.expired"
+
+
+@for_each_row("stolen, heard", [("alice", "request.expired"), ("alice carol", VERIFIED)])
+def test_limit_a_threshold_of_stolen_witnesses_completes_an_expired_request(stolen: str, heard: str) -> None:
+    acme = ExampleOrg()
+    asked = acme.approve(acme.ask(), "alice bob carol dan")
+    acme.log.commit(asked, acme.now)
+    acme.log.cosign(stolen, acme.now)  # the dates are the thief's choice
+    acme.now += 100 * DAY
+    assert all(acme.look())
+    assert answer(acme, acme.log.bundle(asked)) == heard
+
+
+def test_limit_one_laptop_and_a_changed_page_fill_two_seats_but_not_three() -> None:
+    team = team_of_three()
+    bundle = team.release(TEAM, "erin")
+    team.release("sam erin/phone", "sam", "revoke")
+    assert answer(team, bundle, team.status()) == "release.revoked"
+    assert answer(team, team.release("sam erin/phone rae/phone", "sam")) == "quorum.short"
+
+
+def test_limit_two_laptops_and_a_changed_page_fill_any_rule_without_checks() -> None:
+    acme = ExampleOrg()
+    acme.change(
+        rules=(rule("release", (need("engineering", 3), need("security"), need("release")), "managers"),)
+    )
+    assert (
+        answer(acme, acme.release("alice bob erin/phone carol/phone frank/phone"), acme.status()) == VERIFIED
+    )

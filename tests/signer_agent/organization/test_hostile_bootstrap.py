@@ -1,0 +1,152 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A parcel is believed no more than a coordinator, so these lies come in parcels."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from quorumseal.cli.main import main
+from quorumseal.frozen import replace
+from quorumseal.governance.bootstrap import draft_founding, suggest_policy_file
+from quorumseal.governance.formatting import code_of, code_of_log
+from quorumseal.rules.proposals import Proposal, open_enrolment
+from quorumseal.terminal.layout import OutputStyle
+from quorumseal.wire.invitations import Invitation
+from quorumseal.wire.transfer_files import Item, SignedItem, read_parcel, write_parcel
+from signer_agent.signing.statements import now
+from tests.governance.harness import enrolment, with_policy
+from tests.harness.agents import branch_of
+from tests.harness.documents import DAY, need
+from tests.harness.in_memory_org import InMemoryOrg
+from tests.harness.keys import key
+from tests.harness.operator_cli import log_of
+
+LINE = str(
+    Invitation(name="alice", organisation="acme", address="coordinator.acme.example:7443", code=bytes(16))
+)
+THREE = {"alice": {"engineering"}, "bob": {"security"}, "carol": {"release"}}
+
+
+class Founder:
+    def __init__(self, folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
+        self.folder, self.capsys, self.screen = folder, capsys, ""
+        self.trust_file, self.out = folder / "home" / "trust.json", folder / "out"
+        assert self.join([], LINE, "--new-key", "--no-passphrase", "--yes") == 0
+        [item] = read_parcel(str(self.out))
+        assert isinstance(item, SignedItem)
+        self.enrolment = open_enrolment(item.envelope)
+
+    def join(self, items: list[Item], *words: str) -> int:
+        self.out.unlink(missing_ok=True)
+        write_parcel(str(self.folder / "in"), items)
+        files = ["--home", self.folder / "home", "--from", self.folder / "in", "--out", self.out]
+        code = main(["join", *words, *map(str, files)])
+        self.screen = "".join(self.capsys.readouterr())
+        return code
+
+    def founding(self, **changes: Any) -> Proposal:
+        enrolled = [replace(self.enrolment, **changes), enrolment("bob"), enrolment("carol")]
+        file = suggest_policy_file("acme", ["widget"], THREE)
+        return draft_founding(file, enrolled, origin="acme/1", log_key=key("log"), at=now())
+
+
+@pytest.fixture
+def alice(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Founder:
+    return Founder(tmp_path, capsys)
+
+
+def test_a_founder_signs_the_code_that_was_agreed_on_and_pins_nothing_yet(alice: Founder) -> None:
+    honest = alice.founding()
+    assert alice.join([honest], "--yes", "--code", code_of(honest.policy.digest).upper()) == 0
+    [signed] = read_parcel(str(alice.out))
+    assert isinstance(signed, Proposal)
+    assert (len(signed.root_signatures), signed.policy_payload) == (1, honest.policy_payload)
+    assert "No code was compared" not in alice.screen
+    assert not alice.trust_file.exists()
+
+
+def test_the_founding_screen_fits_thirty_lines_of_eighty_columns(
+    alice: Founder, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("quorumseal.terminal.screen.look_of", lambda *_: OutputStyle(width=79))
+    assert alice.join([alice.founding()], "--yes") == 0
+    assert len(alice.screen.splitlines()) <= 30
+    assert "any 2 of alice, bob and carol can change everything" in alice.screen
+    assert "No code was compared" in alice.screen
+
+
+def test_nothing_is_signed_that_is_not_ones_own_whole_and_confirmed(alice: Founder) -> None:
+    honest = alice.founding()
+    lies = [
+        (alice.founding(key=key("mallory")), ["--yes"], "proposal.unsafe"),
+        (alice.founding(agent_key=key("mallory")), ["--yes"], "proposal.unsafe"),
+        (
+            with_policy(honest, notes={**(honest.policy.notes or {}), "hidden": True}),
+            ["--yes"],
+            "proposal.unreadable",
+        ),
+        (replace(honest, policy_payload=b"{}"), ["--yes"], "format.unknown"),
+        (honest, ["--yes", "--code", code_of(honest.policy.digest)[:20]], "join.code"),
+        (honest, ["--yes", "--code", ""], "join.code"),
+        (honest, [], "usage.no_terminal"),
+    ]
+    for proposal, words, code in lies:
+        assert alice.join([proposal], *words) in (2, 3)
+        assert code in alice.screen
+        assert not alice.out.exists()
+
+
+def test_another_log_than_the_founding_that_was_signed_is_not_pinned_unasked(alice: Founder) -> None:
+    honest, other = alice.founding(), InMemoryOrg(at=now() - DAY)
+    assert alice.join([honest], "--yes") == 0
+    assert alice.join(log_of(other)) == 2
+    assert "It lists keys for alice that are not in this home" in alice.screen
+    assert alice.join(log_of(other), "--yes", "--code", code_of(honest.policy.digest)) == 3
+    assert not alice.trust_file.exists()
+
+
+def test_a_newcomer_compares_the_policy_in_force_and_pins_the_first_root(alice: Founder) -> None:
+    office = InMemoryOrg(at=now() - DAY)
+    first = office.state
+    office.change(root=first.root)
+    assert alice.join(log_of(office), "--yes", "--code", code_of_log(first)) == 3
+    code = code_of_log(office.state)
+    office.ask()
+    assert alice.join(log_of(office), "--yes", "--code", code) == 0
+    assert alice.join(log_of(office), "--code", code) == 0
+    assert first.root.digest in alice.trust_file.read_text()
+    assert alice.join(log_of(office), "--code", "0" * 64) == 3
+
+
+def test_a_policy_that_would_take_hours_to_read_is_neither_checked_nor_drawn(alice: Founder) -> None:
+    honest = alice.founding()
+    quorum = tuple(need(f"role{number}", 64) for number in range(10))
+    rules = (replace(honest.policy.rules[0], quorum=quorum),)
+    assert alice.join([with_policy(honest, rules=rules)], "--yes") == 3
+    assert "proposal.seats" in alice.screen
+    with pytest.MonkeyPatch.context() as lawless:
+        lawless.setattr("quorumseal.rules.proposals.MAX_SEATS", 1000)
+        office = InMemoryOrg(at=now() - DAY, rules=rules)
+    assert alice.join(log_of(office), "--yes") == 3
+    assert "proposal.seats" in alice.screen
+
+
+def test_a_newcomer_is_not_started_on_a_fork_that_has_the_same_policy(alice: Founder) -> None:
+    true = InMemoryOrg(at=now() - DAY)
+    fork = branch_of(true)
+    true.ask()
+    withheld = log_of(fork)
+    fork.ask(version="6.6")
+    assert (true.state.policy, true.state.size) == (fork.state.policy, fork.state.size)
+    for log in withheld, log_of(fork):
+        for code in code_of_log(true.state), code_of(true.state.policy.digest):
+            assert (alice.join(log, "--yes", "--code", code), "join.code" in alice.screen) == (3, True)
+    assert alice.join(log_of(fork)) == 2
+    assert code_of_log(fork.state) in " ".join(alice.screen.split())
+    assert not alice.trust_file.exists()
+
+
+def test_a_home_serves_one_name(alice: Founder) -> None:
+    assert alice.join([], LINE.replace("alice", "bob"), "--yes") == 2
+    assert "is the home of alice of acme" in " ".join(alice.screen.split())  # wherever the path wraps it

@@ -1,0 +1,36 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What needs no real coordinator."""
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.governance.formatting import fingerprint
+from tests.harness.agents import write_key
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import signer
+from tests.harness.keys import key
+
+
+def test_nothing_needs_a_key_that_was_rotated_away(people: CliOrg) -> None:
+    home, office = people.laptops.home("rita"), people.office
+    next_key = write_key(home.folder / "next.key", "rita/next")
+    home.write_settings(replace(home.read_settings(), next_key=str(next_key)))
+    others = [each for each in office.state.policy.signers if each.name != "rita"]
+    office.change(signers=(*others, signer("rita/next", "managers")))
+    (home.folder / "signing.key").unlink()
+    people.run("rita", f"doctor --home {home.folder}")
+    assert people.run("rita", "join --json").json["key"] == fingerprint(key("rita/next"))
+
+
+def test_an_edited_policy_is_said_to_be_kept_when_the_coordinator_is_away(
+    people: CliOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    people.run("alice", "list")
+    people.link.is_down = True
+    monkeypatch.setenv("VISUAL", "true")
+    assert "Your text is kept" in people.run("alice", "policy edit --yes", ends=7).text
+
+
+@pytest.mark.parametrize("why", ["TEXT", "\N{RIGHT-TO-LEFT OVERRIDE}lost"])
+def test_the_reason_of_a_block_is_read_like_any_other(people: CliOrg, why: str) -> None:
+    assert people.refused("alice", f"key block dan --why {why} --yes", ends=2).code == "usage.arguments"

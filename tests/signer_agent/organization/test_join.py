@@ -1,0 +1,154 @@
+# SPDX-License-Identifier: Apache-2.0
+
+import json
+
+import pytest
+
+from tests.harness.process_org import OPERATOR, ProcessOrg
+from tests.keys.ssh import add_to_agent, make_key, run, running_agent
+
+pytestmark = pytest.mark.slow
+
+PLAIN = "--no-passphrase --yes"
+
+
+def invite_two(team: ProcessOrg) -> dict[str, str]:
+    plan = "acme --product widget --signer alice=engineering --signer bob=security"
+    answer = team.run(
+        OPERATOR, f"coordinator init {plan} --address {team.address} --listen {team.address} --json"
+    )
+    team.serve()
+    return dict(answer.json["invitations"])
+
+
+def test_founders_join_with_their_own_keys_and_go_on_where_they_were(team: ProcessOrg) -> None:
+    lines, own = invite_two(team), team.machine("alice") / ".ssh" / "id_ed25519"
+    own.parent.mkdir()
+    make_key(own)
+    waiting = team.run("alice", f"join {lines['alice']} --yes --no-wait --json").json
+    assert (waiting["done"], waiting["awaited"]) == (False, ["bob"])
+    assert waiting["key"] in run("ssh-keygen", "-l", "-f", own)
+
+    assert team.run("thief", f"join {lines['alice']} {PLAIN}", ends=3).code == "invitation.used"
+    assert team.run("bob", f"join {lines['bob']} --yes", ends=2).code == "usage.no_terminal"
+    assert team.run("bob", f"join {lines['bob']} --key {own} --yes", ends=3).code == "key.taken"
+    (team.machine("bob") / "secret").write_text("correct horse\n")
+    (team.machine("bob") / "secret").chmod(0o600)
+    (team.machine("bob") / "line").write_text(f"  quorumseal join {lines['bob']}\n")
+    with (team.machine("bob") / "line").open() as line:
+        bob = team.spawn("bob", "join - --new-key --passphrase-file secret --yes", stdin=line)
+    assert bob.stdout is not None
+    assert any("Waiting for alice to sign" in each for each in bob.stdout)
+    founded = team.run("alice", f"join {lines['alice']} --yes").text
+    team.finish(bob)
+    assert "Break-glass needs 2 people, no fewer than a release" in founded
+    assert "quorumseal verify FILE --trust trust.json --product widget" in founded
+    assert team.run("bob", "policy show --trust").out == team.run("alice", "policy show --trust").out
+
+
+def test_a_founder_signs_by_an_ssh_agent_and_joins_though_nothing_starts_at_login(
+    team: ProcessOrg, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    lines = invite_two(team)
+    with running_agent(monkeypatch) as folder:
+        add_to_agent(folder, "secret", make_key(folder / "key", "ed25519", "secret"))
+        team.environment |= {"SSH_AUTH_SOCK": str(folder / "socket"), "PATH": str(folder)}  # no systemctl
+        bob = team.spawn("bob", f"join {lines['bob']} --new-key {PLAIN}")
+        joined = team.run("alice", f"join {lines['alice']} --at-login --yes").text
+        team.finish(bob)
+    assert "failed. Start it yourself: quorumseal agent run" in joined
+    gone = team.run("alice", f"start widget@1.0 {team.build('1.0')} --yes", ends=None)
+    assert "No ssh-agent" in gone.text
+
+
+def test_a_founder_joins_across_an_air_gap(team: ProcessOrg) -> None:
+    lines, stick = invite_two(team), team.machine("stick")
+    team.run("alice", f"join {lines['alice']} {PLAIN} --no-wait")
+    team.run("bob", f"join {lines['bob']} {PLAIN} --out {stick}/keys")
+    team.run("alice", f"submit {stick}/keys")
+    team.run("alice", f"fetch --log {stick}/proposed")
+    team.run("bob", f"join --yes --from {stick}/proposed --out {stick}/signed")
+    team.run("alice", f"submit {stick}/signed")
+    team.run("alice", "join --yes")
+    team.run("alice", f"fetch --log {stick}/log")
+    assert team.run("bob", f"join --from {stick}/log --json").json["listed"]
+
+
+def test_newcomers_compare_the_code_and_count_once_the_root_has_listed_them(team: ProcessOrg) -> None:
+    team.found()
+    code = team.run("alice", "policy show --json").json["code"]
+    for name, option in (("ida", "--auditor"), ("ci", "")):
+        line = team.run(OPERATOR, f"coordinator invite {name} {option} --json").json["invitation"]
+        joined = team.run(name, f"join {line} {PLAIN} --code '{code}' --json").json
+        assert (joined["listed"], joined["key"] is None) == (False, name == "ida")
+    keys = team.run("ci", "join --json").json
+    assert team.run("ci", "policy edit --add ci --yes", ends=3).code == "proposal.not_yours"
+    assert team.run("bob", "policy sign --yes --json").json["proposal"] is None
+
+    adding = "policy edit --add ci=builders --machine --yes"
+    assert team.run("alice", adding, ends=3).code == "enrolment.uncompared"
+    proposed = team.run("alice", f"{adding} --key {keys['key']}").text
+    assert all(each in proposed for each in (keys["key"], keys["agent_key"], "It waits for bob or carol"))
+    assert "It waits for bob or carol" in team.run("alice", "policy sign").text
+    assert team.run("carol", f"policy sign {proposed.split()[-1]} --yes --json").json["adopted"]
+    assert team.run("ci", "join --json").json["listed"]
+    assert "ci (builders)" in team.run("ida", "policy show").text
+
+
+def test_a_home_that_has_joined_moves_to_a_new_log_and_keeps_its_root(team: ProcessOrg) -> None:
+    team.found().release("1.0")
+    trust = team.run("alice", "policy show --trust").out
+    team.run("alice", f"fetch --log {team.machine('next')}/log")
+    team.stop()
+    assert "can change everything" in team.run("bob", "policy show").text
+    place = f"--address {team.address} --listen {team.address}"
+    lines = team.run("next", f"coordinator restore log --new-log --no-status {place} --json").json[
+        "invitations"
+    ]
+    team.serve("next")
+    assert "The old log ends" in team.run("alice", f"join {lines['alice']} --yes").text
+    assert team.run("bob", f"join {lines['bob']} --yes --json").json["adopted"]
+    assert team.run("carol", f"join {lines['carol']} --new-key", ends=2).code == "usage.home"
+    team.run("carol", f"join {lines['carol']}")
+    team.release("1.1")
+    assert json.loads(team.run("alice", "policy show --trust").out)["root"] == json.loads(trust)["root"]
+
+
+def test_a_newcomer_who_has_not_yet_read_that_they_are_listed_can_follow_a_new_log(team: ProcessOrg) -> None:
+    invitation = team.found().run(OPERATOR, "coordinator invite dave --json").json["invitation"]
+    key = team.run("dave", f"join {invitation} --new-key --no-passphrase --yes --json").json["key"]
+    proposed = team.run("alice", f"policy edit --add dave=engineering --key {key} --yes --json")
+    team.run("bob", f"policy sign {proposed.json['proposal']} --yes")
+    team.run("bob", f"fetch --log {team.machine('next')}/log")
+    team.stop()
+    place = f"--address {team.address} --listen {team.address}"
+    lines = team.run("next", f"coordinator restore log --new-log --no-status {place} --json").json[
+        "invitations"
+    ]
+    team.serve("next")
+
+    assert team.run("dave", f"join {lines['dave']} --yes --json").json["listed"]
+
+
+def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(team: ProcessOrg) -> None:
+    team.found().run("alice", f"fetch --log {team.machine('next')}/short")
+    team.run("bob", "key block carol --yes")  # no outcome, so the proposal itself does not betray its loss
+    team.stop()
+    place = f"--address {team.address} --listen {team.address}"
+    lines = team.run("next", f"coordinator restore short --new-log --no-status {place} --json").json[
+        "invitations"
+    ]
+    team.serve("next")
+    for line in (f"join {lines['bob']} --yes", "policy sign --yes"):
+        refused = team.run("bob", line, ends=3)
+        assert refused.code == "log.behind"
+        assert refused.text.endswith("from your copy: [log.behind] quorumseal fetch --log log.parcel")
+    team.run("bob", "fetch --log log.parcel")
+    team.give("next", team.machine("bob") / "log.parcel")
+    team.stop("next")
+    lines = team.run("next", "coordinator restore log.parcel --new-log --no-status --json").json[
+        "invitations"
+    ]
+    team.serve("next")
+    team.run("bob", f"join {lines['bob']} --yes")
+    assert team.run("alice", f"join {lines['alice']} --yes --json").json["adopted"]

@@ -1,0 +1,17 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A member issues trust files only from a current copy of the log."""
+
+from datetime import UTC, datetime
+
+from tests.harness.cli_org import CliOrg
+from tests.harness.documents import DAY
+from tests.harness.in_memory_org import InMemoryOrg
+
+
+def test_no_trust_file_is_issued_from_a_log_that_the_coordinator_has_frozen(people: CliOrg) -> None:
+    people.link.office = office = InMemoryOrg(at=datetime.now(UTC).replace(microsecond=0) - 2 * DAY)
+    refused = people.run("dan", "policy show --trust", ends=7)
+    assert (refused.out, "[status.stale]" in refused.text) == ("", True)
+
+    office.wait(2 * DAY)
+    assert people.run("dan", "policy show --trust").json["root"] == office.state.root.digest

@@ -1,0 +1,270 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a coordinator may lie about when it sends its log.  dan's agent is no witness, so it only reads."""
+
+from collections.abc import Callable
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.entries import Entry, EntryType
+from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint, signature_line
+from quorumseal.rules.ceremony_state import cases_of
+from quorumseal.wire.transfer_files import check_fork_proof
+from quorumseal.wire.transport import LogPage
+from signer_agent.agent import Agent
+from signer_agent.replica import download_buffer
+from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, recent_office
+from tests.harness.documents import DAY, need, sign
+from tests.harness.in_memory_org import ROOT, witnessed_log
+from tests.harness.keys import secret
+
+ORIGIN = "log.acme.example/1"
+
+
+def test_an_agent_has_the_coordinators_state_and_keeps_it(laptops: AgentFactory) -> None:
+    laptops.office.release()
+    laptops.office.ask(version="2.0")
+    assert laptops.open("dan").sync() == laptops.office.state == laptops.open("dan").state
+
+
+def test_a_sync_without_news_is_one_call_and_needs_no_lock(laptops: AgentFactory) -> None:
+    alice = laptops.synced("alice")
+    laptops.link.calls.clear()
+    with laptops.open("alice").replica.file.writing():
+        alice.sync()
+    assert laptops.link.calls == ["read"]
+
+
+def last_page(change: Callable[[LogPage], LogPage]) -> Callable[[LogPage], LogPage]:
+    return lambda page: change(page) if page.is_last else page
+
+
+def with_checkpoint(by: str, size: int) -> Callable[[LogPage], LogPage]:
+    note = sign_checkpoint(Checkpoint(ORIGIN, size, bytes(32)), secret(by))
+    return last_page(lambda page: replace(page, checkpoint=note))
+
+
+LIES: dict[str, tuple[Callable[[LogPage], LogPage], str]] = {
+    "no checkpoint": (lambda page: replace(page, checkpoint=b""), "log.proof"),
+    "garbage for a checkpoint": (last_page(lambda page: replace(page, checkpoint=b"\xff")), "log.proof"),
+    "a checkpoint of another tree": (with_checkpoint("log", 8), "log.proof"),
+    "a checkpoint by another key": (with_checkpoint("thief", 8), "log.proof"),
+    "the last entry left out": (last_page(lambda p: replace(p, entries=p.entries[:-1])), "log.proof"),
+    "entries out of order": (lambda page: replace(page, entries=page.entries[::-1]), "log.broken"),
+    "garbage for entries": (lambda page: replace(page, entries=(b"{",) * len(page.entries)), "log.broken"),
+    "a gap": (lambda page: replace(page, start=page.start + 1), "log.proof"),
+    "another frontier": (lambda page: replace(page, frontier=(bytes(32),)), "log.proof"),
+    "half a frontier": (lambda page: replace(page, frontier=(b"x",) * 3), "log.proof"),
+    "empty pages": (lambda p: replace(p, entries=(), checkpoint=b"", is_last=False), "log.proof"),
+    "the same log again and again": (lambda page: replace(page, is_last=False), "log.proof"),
+    "another name for the log": (lambda p: replace(p, origin="other", start=0, frontier=()), "log.proof"),
+    "no log at all": (lambda _: LogPage(origin="", start=0, entries=(), is_last=True), "log.behind"),
+}
+
+
+@pytest.mark.parametrize("lie", LIES)
+def test_nothing_is_kept_of_pages_that_do_not_hold(laptops: AgentFactory, lie: str) -> None:
+    dan = laptops.synced("dan")
+    before = dan.state
+    laptops.office.release()
+    laptops.link.change_page, code = LIES[lie]
+    assert code_of(dan.sync) == code
+    assert dan.state == before == laptops.open("dan").state
+    laptops.link.change_page = lambda page: page
+    assert dan.sync() == laptops.office.state
+
+
+@pytest.mark.parametrize(
+    ("limit", "value", "code"),
+    [
+        ("MAX_SPOOLED_BYTES", 2 << 20, "log.proof"),
+        ("MAX_SPOOLED_ENTRIES", 10, "log.proof"),
+        ("MAX_SLOW_SECONDS", -100, "coordinator.unreachable"),
+        ("_MIN_FREE_BYTES", 1 << 60, "home.cannot_write"),
+    ],
+)
+def test_pages_without_end_end_at_a_limit_and_hold_no_lock(
+    laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch, limit: str, value: int, code: str
+) -> None:
+    dan, other = laptops.synced("dan"), laptops.open("dan")
+    sent = [dan.state.size]
+
+    def endless(page: LogPage) -> LogPage:
+        with other.replica.file.writing():
+            sent.append(sent[-1] + 1)
+        return LogPage(origin=page.origin, start=sent[-2], entries=(bytes(100_000),), is_last=False)
+
+    monkeypatch.setattr(download_buffer, limit, value)
+    laptops.link.change_page = endless
+    assert code_of(dan.sync) == code
+    assert len(sent) < 30
+
+
+@pytest.mark.parametrize("page_entries", [1, 100], ids=["while it is sent", "while it is checked"])
+def test_a_command_reads_only_for_its_allowance_and_names_who_reads_on(
+    laptops: AgentFactory, page_entries: int
+) -> None:
+    before = laptops.synced("dan").state
+    laptops.office.release()
+    laptops.link.page_entries, laptops.link.calls = page_entries, []
+    with Agent(laptops.home("dan"), laptops.link, seconds=0) as dan:
+        assert dan.sync_if_possible() == before
+        assert dan.stale is not None
+        assert "agent run --once" in dan.stale.command
+    assert laptops.link.calls == ["read"]
+    assert laptops.open("dan").sync() == laptops.office.state
+
+
+def test_an_entry_of_the_future_is_not_kept(laptops: AgentFactory) -> None:
+    laptops.office.wait(2 * DAY)
+    assert code_of(laptops.open("alice").sync) == "clock.behind"
+    assert laptops.link.cosigned == []
+
+
+def test_a_commit_without_its_quorum_is_not_kept(laptops: AgentFactory) -> None:
+    dan, asked = laptops.synced("dan"), laptops.office.ask()
+    last = laptops.office.state.open[asked.digest].ceremony.last_entry
+    commit = Entry(
+        type=EntryType.COMMIT,
+        at=laptops.office.now,
+        policy=asked.policy,
+        ceremony=asked.digest,
+        previous=last,
+    )
+    laptops.link.change_page = lambda page: replace(page, entries=(*page.entries, commit.data))
+    assert code_of(dan.sync) == "log.broken"
+
+
+def test_only_the_logs_line_of_a_checkpoint_is_kept(laptops: AgentFactory) -> None:
+    more = signature_line("stranger", bytes(1000)).encode()
+    laptops.link.change_page = lambda page: replace(page, checkpoint=page.checkpoint + more)
+    assert laptops.synced("dan").replica.logs()[-1].checkpoint == laptops.office.checkpoint()
+
+
+def test_the_log_of_another_root_is_not_kept(laptops: AgentFactory) -> None:
+    dan = laptops.open("dan", FakeTransport(recent_office(root=replace(ROOT, quorum=(need("root", 3),)))))
+    assert code_of(dan.sync) == "root.not_pinned"
+    assert laptops.open("dan").sync() == laptops.office.state
+
+
+def test_who_has_pinned_a_later_root_reads_all_logs_from_the_first(laptops: AgentFactory) -> None:
+    laptops.office.release()
+    laptops.link.start_new_log()
+    laptops.office.change(root=replace(ROOT, quorum=(need("root", 3),)), by="alice bob carol")
+    laptops.office.trust = replace(laptops.office.trust, root=laptops.office.state.root.digest)
+    assert laptops.open("dan").sync() == laptops.office.state
+
+
+def test_an_agent_without_a_confirmed_root_only_reads(laptops: AgentFactory) -> None:
+    laptops.home("alice").trust_file.unlink()
+    alice = laptops.open("alice")
+    assert alice.read_unconfirmed() == laptops.office.state
+    assert code_of(alice.sync) == code_of(alice.sync_if_possible) == "home.unconfirmed"
+    assert laptops.link.cosigned == []
+
+
+def test_a_coordinator_that_lost_its_tail_is_told_so_and_may_get_it_back(laptops: AgentFactory) -> None:
+    backup, whole = branch_of(laptops.office), laptops.office
+    whole.release()
+    dan, laptops.link.office = laptops.synced("dan"), backup
+    assert code_of(dan.sync) == "log.behind"
+    assert laptops.link.calls[-1] == "cosign"
+    assert dan.sync_if_possible() == whole.state
+    laptops.link.office = whole
+    assert dan.sync() == whole.state
+    assert dan.stale is None
+
+
+@pytest.mark.parametrize("requests_on_the_other_branch", [1, 2, 3, 9])
+def test_a_second_history_is_proved_and_ends_all_signing(
+    laptops: AgentFactory, requests_on_the_other_branch: int
+) -> None:
+    one, other = laptops.office, branch_of(laptops.office)
+    one.approve(one.ask(), "bob")
+    for number in range(requests_on_the_other_branch):
+        other.ask(version=f"2.{number}")
+    dan, laptops.link.office = laptops.synced("dan"), other
+    assert code_of(dan.sync) == "log.fork"
+
+    (proof,) = dan.replica.forks()
+    proved = check_fork_proof(proof, ORIGIN, [secret("log").public])
+    assert set(proved) == {one.state.checkpoint, other.state.checkpoint}
+    laptops.link.office, later = one, laptops.open("dan")
+    assert code_of(later.sync) == code_of(lambda: later.send(sign(one.draft("dan"), "dan"), ())) == "log.fork"
+    assert proof in later.copy()
+
+
+def test_a_retired_key_of_the_log_proves_no_fork(laptops: AgentFactory) -> None:
+    thief = branch_of(laptops.office)
+    laptops.office.change(log=witnessed_log(by="log/next"))
+    laptops.office.log_key, honest = "log/next", laptops.office
+    thief.ask()
+    dan, laptops.link.office = laptops.synced("dan"), thief
+    assert code_of(dan.sync) == "log.proof"
+    laptops.link.office = honest
+    assert dan.sync() == honest.state
+
+
+@pytest.mark.parametrize("requests_on_the_other_branch", [0, 1, 9])
+@pytest.mark.parametrize("has_noticed", [False, True])
+def test_a_new_log_is_followed_from_a_longer_or_forked_replica(
+    laptops: AgentFactory, requests_on_the_other_branch: int, has_noticed: bool
+) -> None:
+    other = branch_of(laptops.office)
+    laptops.office.approve(laptops.office.ask(), "bob")
+    for number in range(requests_on_the_other_branch):
+        other.ask(version=f"2.{number}")
+    dan, laptops.link.office = laptops.synced("dan"), other
+    assert not has_noticed or code_of(dan.sync) in ("log.behind", "log.fork")
+    other.now = max(other.now, dan.state.ledger.at)
+    laptops.link.start_new_log()
+    assert dan.sync().checkpoint == other.state.checkpoint
+    assert dan.send(sign(other.draft("dan"), "dan"), ()).checkpoint == other.state.checkpoint
+
+
+def test_a_new_log_that_forgets_a_revocation_is_not_followed(laptops: AgentFactory) -> None:
+    laptops.office.release()
+    backup = branch_of(laptops.office)
+    laptops.office.release(action="revoke")
+    dan, laptops.link.office = laptops.synced("dan"), backup
+    backup.now += DAY / 24
+    laptops.link.start_new_log()
+    assert code_of(dan.sync) == "log.broken"
+
+
+def test_a_return_to_a_finished_log_is_a_loss(laptops: AgentFactory) -> None:
+    old = FakeTransport(branch_of(laptops.office))
+    old.office.release()
+    laptops.link.start_new_log()
+    laptops.synced("dan")
+    assert code_of(laptops.open("dan", old).sync) == "log.behind"
+
+
+@pytest.mark.parametrize("grows_meanwhile", [False, True])
+def test_two_processes_may_read_the_same_entries_at_once(
+    laptops: AgentFactory, grows_meanwhile: bool
+) -> None:
+    slow, quick = laptops.synced("dan"), laptops.open("dan", FakeTransport(laptops.office))
+    laptops.office.release()
+
+    def overtake(page: LogPage) -> LogPage:
+        if page.is_last == grows_meanwhile:
+            if page.is_last:
+                laptops.office.ask(version="2.0")
+            quick.sync()
+            if not page.is_last:
+                laptops.office.ask(version="2.0")
+        return page
+
+    laptops.link.change_page = overtake
+    assert slow.sync() == laptops.office.state
+
+
+def test_a_command_sees_one_state_while_another_process_reads_on(laptops: AgentFactory) -> None:
+    waiting = laptops.synced("dan")
+    laptops.office.ask()
+    laptops.synced("dan")
+    assert cases_of(waiting.history, "widget", "1.0") == []
+    laptops.link.calls.clear()
+    assert waiting.sync(wait_seconds=9) == waiting.sync(wait_seconds=9) == laptops.office.state
+    assert laptops.link.calls == ["read", "wait"]

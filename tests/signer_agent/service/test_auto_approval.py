@@ -1,0 +1,112 @@
+# SPDX-License-Identifier: Apache-2.0
+from collections.abc import Callable
+from datetime import UTC, datetime
+from io import StringIO
+from pathlib import Path
+
+import pytest
+
+from quorumseal.frozen import replace
+from quorumseal.kernel.statements import Request
+from quorumseal.terminal.screen import Screen
+from signer_agent.service import auto_approval
+from signer_agent.service.auto_approval import AutoApprover
+from tests.harness.agents import AgentFactory, open_laptops
+from tests.harness.documents import ARTIFACT, GOOD, names, need, rule, signer, subject
+from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM, InMemoryOrg
+
+BUILT = (need("engineering"), need("builders"))
+
+
+def approves(
+    folder: Path,
+    ask: Callable[[InMemoryOrg], Request],
+    *,
+    builds: tuple[bytes | None, ...] = (GOOD,),
+    is_machine: bool = True,
+    checks: str = "",
+    built_in: str = "widget@1.0",
+) -> bool:
+    """Whether the signer ci approves, after one look at each of its builds."""
+    rules = (
+        rule(
+            "release",
+            (need("engineering"), need("builders", 1, checks)),
+            "engineering",
+            waivable=names("scan"),
+        ),
+        rule("revoke", BUILT, "engineering"),
+        rule("break-glass", QUORUM, ASKERS),
+    )
+    signers = (*POLICY.signers[:-1], signer("ci", "builders", machine=is_machine))
+    with open_laptops(folder, rules=rules, signers=signers) as laptops:
+        asked, home = ask(laptops.office), laptops.home("ci")
+        home.write_settings(replace(home.read_settings(), artifacts=home.folder, approve_matching=True))
+        laptops.office.now = datetime.now(UTC)
+        approver = AutoApprover(Screen(StringIO()))
+        for build in builds:
+            if build is not None:
+                (home.folder / built_in).mkdir(exist_ok=True)
+                (home.folder / built_in / ARTIFACT).write_bytes(build)
+            approver.approve_matching(laptops.synced("ci"))
+        return has_decided(laptops, asked)
+
+
+def has_decided(laptops: AgentFactory, asked: Request) -> bool:
+    return any(each.decision.signer == "ci" for each in laptops.office.case(asked).ceremony.decisions)
+
+
+def release(office: InMemoryOrg) -> Request:
+    return office.ask("bob")
+
+
+def revocation(office: InMemoryOrg) -> Request:
+    office.approve(office.approve(release(office), "alice"), "ci", "builders")
+    return office.ask("bob", "revoke")
+
+
+def ratification(office: InMemoryOrg) -> Request:
+    office.release(action="break-glass")
+    return release(office)
+
+
+@pytest.mark.parametrize(
+    ("builds", "is_approved"),
+    [((GOOD,), True), ((b"evil",), False), ((None,), False), ((None, GOOD, GOOD), True)],
+)
+def test_a_machine_approves_only_the_bytes_in_its_own_folder(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, builds: tuple[bytes | None, ...], is_approved: bool
+) -> None:
+    monkeypatch.setattr(auto_approval, "MIN_PAUSE_SECONDS", 0)
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / ARTIFACT).write_bytes(GOOD)
+    assert approves(tmp_path, release, builds=builds) == is_approved
+
+
+@pytest.mark.parametrize("built_in", ["widget@0.9", "gadget@1.0", ""])
+def test_a_machine_takes_no_build_of_another_version_or_product(tmp_path: Path, built_in: str) -> None:
+    """The requester chooses the names, and to a consumer ``gadget@1.0/NAME`` is called ``NAME``."""
+    artifacts = (subject(str(Path(built_in, ARTIFACT)), GOOD),)
+    assert not approves(tmp_path, lambda office: office.ask("bob", artifacts=artifacts), built_in=built_in)
+
+
+@pytest.mark.parametrize(
+    "ask", [revocation, ratification, lambda office: office.ask("bob", waivers=names("scan"))]
+)
+def test_it_leaves_all_that_is_not_plain_to_people(
+    tmp_path: Path, ask: Callable[[InMemoryOrg], Request]
+) -> None:
+    assert not approves(tmp_path, ask)
+
+
+def test_it_states_no_check_that_it_has_not_made(tmp_path: Path) -> None:
+    assert not approves(tmp_path, release, checks="scan")
+
+
+def test_a_persons_agent_never_approves_by_itself(tmp_path: Path) -> None:
+    assert not approves(tmp_path, release, is_machine=False)
+
+
+def test_an_inspector_that_gives_no_answer_stops_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("missing",))
+    assert not approves(tmp_path, release)

@@ -1,0 +1,216 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Consumers with files of any age, and thieves with the log's key, all former laptops, and up to two more."""
+
+from typing import Final
+
+from quorumseal.errors import QuorumsealError
+from quorumseal.kernel.artifact_files import ArtifactFile
+from quorumseal.kernel.entries import Outcome
+from quorumseal.kernel.status import VerifiedStatus, merge_statuses, open_status
+from quorumseal.kernel.verifier import VerificationInput, verify
+from tests.harness.documents import ARTIFACT, DAY, HOUR, PolicyFixture, request, subject
+from tests.harness.unchecked_log import UncheckedLog
+from tests.simulation.oracle.history import (
+    ROOT_SEATS,
+    ApprovedAction,
+    Consumer,
+    Forgery,
+    PolicyPeriod,
+    Status,
+)
+from tests.simulation.oracle.org_lifetime import judge_forgery, judge_release, judge_status
+from tests.simulation.org_lifetime import OrgLifetime, Snapshot, numbers_of, root_of, staff, write_ceremony
+from tests.simulation.scenario import RandomScenario, in_words
+
+THIEVES: Final = ("mallory", "oscar", "trudy")
+
+
+def play(story: RandomScenario) -> None:
+    years = OrgLifetime(story)
+    for _ in range(story.randint(8, 16)):
+        years.step()
+        told = len(story.lines)
+        for _ in range(5):
+            VerificationAttempt(years).play()
+            del story.lines[told:]  # a visit changes nothing, so only one that fails belongs to the story
+
+
+class VerificationAttempt:
+    """One consumer asks about one bundle, with up to two status files."""
+
+    def __init__(self, years: OrgLifetime) -> None:
+        self.years, self.story = years, years.story
+        story, eras = years.story, list(years.governance)
+        self.stolen = sorted([*years.gone, *story.sample(sorted(years.era.team), story.choice((0, 1, 2, 2)))])
+        self.consumer = consumer = Consumer(
+            pinned=story.choice((eras[0], eras[0], story.choice(eras), eras[-1])),
+            has_oldest_policy=story.chance(0.4),
+            requires_status=story.chance(0.35),
+            allows_break_glass=story.chance(0.85),
+            at=years.now + story.choice((0, 0, 0, 0, 0, 0, 7, 8, 14, 30, 31, 400)) * DAY,
+        )
+        pinned = years.governance[consumer.pinned]
+        self.trust = pinned.trust(
+            status_required=consumer.requires_status,
+            oldest_policy=pinned.policy.digest if consumer.has_oldest_policy else None,
+        )
+        self.opened: list[VerifiedStatus] = []
+        story.tell(
+            f"{consumer.at:%F %H:%M} a consumer pins root {consumer.pinned.root}"
+            f"{f', and policy {consumer.pinned.number}' * consumer.has_oldest_policy}"
+            f"{', requires a status' * consumer.requires_status}"
+            f"{', allows break-glass' * consumer.allows_break_glass}; stolen: {in_words(self.stolen)}"
+        )
+
+    def play(self) -> None:
+        releases = [each for each in self.years.records if not each.revokes]
+        if releases and self.story.chance(0.65):
+            self._ask_about_release(self.story.choice(self.story.choice((releases[-1:], releases))))
+        else:
+            self._ask_about_forgery()
+
+    def _ask_about_release(self, act: ApprovedAction) -> None:
+        self.story.tell(f"they have the bundle of act {act.number}")
+        statuses = self._draw_statuses(act.era, [], forged=0.3)
+        is_accepted = self._accepts(self.years.records[act].bundle, act.content or "")
+        acts = list(self.years.records)
+        self.story.reach(*judge_release(self.consumer, statuses, act, acts, is_accepted=is_accepted))
+
+    def _ask_about_forgery(self) -> None:
+        story, forgery = self.story, self._draw_forgery()
+        governance = self.years.governance[forgery.era]
+        signers = sorted(forgery.era.team.intersection(self.stolen))
+        if forgery.has_own_policy:
+            governance, signers = self._forge_policy(governance), list(THIEVES)
+        at = min(self.consumer.at, forgery.era.expires - HOUR)
+        written = UncheckedLog(governance, at)
+        asked = request(
+            story.choice(signers or THIEVES),
+            governance.policy,
+            at,
+            forgery.action,
+            version="6.6",
+            artifacts=(subject(content=b"evil"),),
+        )
+        invented = Outcome(commit=write_ceremony(written, asked, signers, at).digest)
+        outcomes = [*self.years.outcomes(forgery.era.seen), invented]
+        entry = written.state(outcomes, at)
+        written.cosign(" ".join(signers), at)
+
+        statuses = self._draw_statuses(forgery.era, [invented], forged=0.5)
+        if forgery.has_own_status:
+            self._open(written.status_file(entry, outcomes, at))
+        is_accepted = self._accepts(written.bundle(asked), "evil")
+        story.reach(
+            *judge_forgery(self.consumer, statuses, forgery, set(self.stolen), is_accepted=is_accepted)
+        )
+
+    def _draw_forgery(self) -> Forgery:
+        """Mostly under the newest policy in which thieves have enough laptops."""
+        story, eras = self.story, list(self.years.governance)
+        best = max(reversed(eras), key=lambda each: min(ROOT_SEATS, len(each.team.intersection(self.stolen))))
+        has_own_policy = story.chance(0.35)
+        forgery = Forgery(
+            era=story.choice((best, best, story.choice(eras))),
+            action=story.choice(("release", "release", "break-glass")),
+            has_own_policy=has_own_policy,
+            has_own_status=has_own_policy and story.chance(0.5),
+        )
+        story.tell(
+            f"they have a {forgery.action} that thieves forged with the keys of policy {forgery.era.number}"
+            f"{', under their own policy' * has_own_policy}{', with its status' * forgery.has_own_status}"
+        )
+        return forgery
+
+    def _forge_policy(self, former: PolicyFixture) -> PolicyFixture:
+        return former.next(
+            " ".join([*self.stolen, *THIEVES]),
+            root=root_of(THIEVES) if self.story.chance(0.5) else None,
+            history=self.years.governance[self.years.era].policy.lineage,  # it claims to be the newest
+            revoked_keys=(),
+            **staff(THIEVES, 1, "log.thieves.example"),
+        )
+
+    def _draw_statuses(self, era: PolicyPeriod, invented: list[Outcome], *, forged: float) -> list[Status]:
+        """Return those that open."""
+        statuses = []
+        for _ in range(self.story.choice((0, 1, 1, 1, 2, 2))):
+            snapshot, is_forged = self._draw_snapshot(era), self.story.chance(forged)
+            status, data = (
+                self._forge_status(snapshot, invented) if is_forged else self._true_status(snapshot)
+            )
+            self.story.tell(f"  of policy {status.era.number}, as of {status.as_of:%F %H:%M}")
+            if is_opened := self._open(data):
+                statuses.append(status)
+            self.story.reach(*judge_status(self.consumer, status, is_opened=is_opened))
+        return statuses
+
+    def _open(self, status_file: bytes) -> bool:
+        try:
+            self.opened.append(open_status(status_file, self.trust))
+        except QuorumsealError as refusal:
+            self.story.tell(f"  it is passed over: {refusal.code}")
+            return False
+        return True
+
+    def _true_status(self, snapshot: Snapshot) -> tuple[Status, bytes]:
+        """As it was published, or signed again today, with revocations since then as recent."""
+        story, records, written = self.story, self.years.records, snapshot.log.fork()
+        signed_at = story.choice((snapshot.entry.at, self.consumer.at))
+        since = [
+            act for act in records if act.era is snapshot.era and snapshot.entry.at < act.at <= signed_at
+        ]
+        recent = story.some([act for act in since if act.revokes], 0.7)
+        written.ceremonies |= {records[act].request.digest: records[act].entries for act in recent}
+        written.by = "mirror" if story.chance(0.04) else "log"
+        story.tell(
+            f"they have a true status, signed by the {written.by} on {signed_at:%F};"
+            f" recent: {numbers_of(recent)}"
+        )
+        has_log_key = written.by == "log"
+        status = Status(
+            snapshot.era, snapshot.entry.at, signed_at, snapshot.listed, tuple(recent), has_log_key
+        )
+        outcomes, requests = self.years.outcomes(snapshot.listed), [records[act].request for act in recent]
+        return status, written.status_file(snapshot.entry, outcomes, signed_at, recent=requests)
+
+    def _forge_status(self, snapshot: Snapshot, invented: list[Outcome]) -> tuple[Status, bytes]:
+        """Without some revocations, and with what thieves invented; under the true entry, or their own."""
+        story, written, at = self.story, snapshot.log.fork(), self.consumer.at
+        spared = snapshot.era.seen if story.chance(0.7) else ()
+        kept = [act for act in snapshot.listed if act in spared or not act.revokes or story.chance(0.2)]
+        outcomes = self.years.outcomes(kept)
+        place = story.choice((len(kept), len(kept), story.randint(0, len(kept))))
+        outcomes[place:place] = invented
+        story.tell(
+            f"they have a forged status with the acts {numbers_of(kept)}"
+            f"{f', and the forgery at place {place}' * bool(invented)}"
+        )
+        entry, forgers = snapshot.entry, list[str]()
+        if outcomes == self.years.outcomes(snapshot.listed) or story.chance(0.8):
+            entry, forgers = written.state(outcomes, at), self.stolen
+            written.cosign(" ".join(forgers), at)
+        listed = (*kept[:place], *[None] * len(invented), *kept[place:])
+        status = Status(snapshot.era, entry.at, at, listed, forgers=frozenset(forgers))
+        return status, written.status_file(entry, outcomes, at)
+
+    def _accepts(self, bundle: bytes, content: str) -> bool:
+        question = VerificationInput(
+            files=(ArtifactFile(path=ARTIFACT, sha256=subject(content=content.encode()).digest.sha256),),
+            allow_break_glass=self.consumer.allows_break_glass,
+        )
+        try:
+            status = merge_statuses(self.opened) if self.opened else None
+            verify(bundle, self.trust, question, status=status, at=self.consumer.at)
+            verdict = "accepted"
+        except QuorumsealError as refusal:
+            verdict = refusal.code
+        self.story.tell(f"the verdict: {verdict}")
+        self.story.reach(verdict)
+        return verdict == "accepted"
+
+    def _draw_snapshot(self, era: PolicyPeriod) -> Snapshot:
+        """One of the last, or of the time of a bundle's policy and the next two, or any."""
+        snapshots = self.years.snapshots
+        near = [each for each in snapshots if 0 <= each.era.number - era.number <= 2]
+        return self.story.choice(self.story.choice((snapshots[-1:], snapshots[-2:], near, near, snapshots)))

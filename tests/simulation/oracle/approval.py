@@ -1,0 +1,117 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whether what people really said approves a request.  It seats them by trying every order."""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from itertools import permutations
+
+
+@dataclass(frozen=True)
+class Role:
+    name: str
+    seats: int
+    checks: frozenset[str]
+
+
+@dataclass(frozen=True)
+class ModelPolicy:
+    """A policy with one rule."""
+
+    roles_of: Mapping[str, frozenset[str]]
+    machines: frozenset[str]
+    action: str
+    quorum: tuple[Role, ...]
+    requesters: frozenset[str]
+    requester_counts: bool
+    veto: frozenset[str]
+    waivable: frozenset[str]
+    lasts: timedelta | None
+    witnesses: tuple[str, ...]
+    threshold: int
+    expires: datetime
+
+    @property
+    def persons(self) -> frozenset[str]:
+        return frozenset(self.roles_of) - self.machines
+
+    @property
+    def seats(self) -> list[str]:
+        return [role.name for role in self.quorum for _ in range(role.seats)]
+
+
+@dataclass(frozen=True)
+class ModelRequest:
+    who: str
+    by_passkey: bool
+    on_behalf_of: str | None
+    waivers: frozenset[str]
+    lifts: bool
+    dated: datetime
+    expires: datetime
+
+
+@dataclass(frozen=True)
+class ModelDecision:
+    """A decision that a key of this signer really signed, about this request and these bytes."""
+
+    who: str
+    by_passkey: bool
+    approves: bool
+    roles: frozenset[str]
+    checks: frozenset[str]
+
+
+def is_approved(terms: ModelPolicy, asked: ModelRequest, decisions: Sequence[ModelDecision]) -> bool:
+    if not _may_ask(terms, asked) or any(ends_it(terms, asked, each) for each in decisions):
+        return False
+    rejecters = {each.who for each in decisions if not each.approves}
+    approvals = [each for each in decisions if each.who not in rejecters and _may_sit(terms, asked, each.who)]
+    offers = [
+        (each, role)
+        for each in approvals
+        for role in terms.quorum
+        if role.name in each.roles and role.name in terms.roles_of[each.who]
+    ]
+    own = {
+        (each.who, role.name)
+        for each, role in offers
+        if not each.by_passkey and not role.checks - asked.waivers - each.checks
+    }
+    on_page = {
+        (each.who, role.name) for each, role in offers if each.by_passkey and page_may_fill(terms, role, own)
+    }
+    return can_seat(terms, own | on_page)
+
+
+def ends_it(terms: ModelPolicy, asked: ModelRequest, said: ModelDecision) -> bool:
+    """A cancellation or a veto."""
+    is_requester = said.who in (asked.who, asked.on_behalf_of)
+    return not said.approves and (is_requester or bool(said.roles & terms.roles_of[said.who] & terms.veto))
+
+
+def page_may_fill(terms: ModelPolicy, role: Role, own: Collection[tuple[str, str]]) -> bool:
+    """Whether passkeys count in a role, beside these signers and roles by their own keys."""
+    laptops = len({who for who, _ in own if who in terms.persons})
+    is_checked = not role.checks or any(name == role.name and who in terms.persons for who, name in own)
+    return terms.action != "break-glass" and is_checked and laptops >= (2 if len(terms.seats) > 2 else 1)
+
+
+def can_seat(terms: ModelPolicy, offers: Collection[tuple[str, str]]) -> bool:
+    seats = terms.seats
+    orders = permutations({who for who, _ in offers}, len(seats))
+    return any(all(pair in offers for pair in zip(order, seats, strict=True)) for order in orders)
+
+
+def _may_ask(terms: ModelPolicy, asked: ModelRequest) -> bool:
+    if asked.by_passkey or not terms.roles_of[asked.who] & terms.requesters:
+        return False
+    if asked.who in terms.machines:
+        return asked.on_behalf_of in terms.persons and not asked.waivers and not asked.lifts
+    return asked.on_behalf_of is None and not asked.waivers - terms.waivable
+
+
+def _may_sit(terms: ModelPolicy, asked: ModelRequest, who: str) -> bool:
+    if who in terms.machines and (terms.lasts is not None or terms.roles_of[who] & terms.requesters):
+        return False
+    return terms.requester_counts or who not in (asked.who, asked.on_behalf_of)

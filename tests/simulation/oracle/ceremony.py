@@ -1,0 +1,146 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What witnesses and a verifier may make of one ceremony, and what they must."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from enum import Enum, auto
+from typing import Final, TypeAlias
+
+from tests.simulation.oracle import promise
+from tests.simulation.oracle.approval import (
+    ModelDecision,
+    ModelPolicy,
+    ModelRequest,
+    can_seat,
+    ends_it,
+    is_approved,
+    page_may_fill,
+)
+
+SKEW: Final = timedelta(minutes=5)
+
+
+class EventKind(Enum):
+    COMMIT = auto()
+    ABORT = auto()
+    NEW_POLICY = auto()
+    OTHER = auto()
+    """The first policy, the request, or a forgery."""
+
+
+Event: TypeAlias = ModelDecision | EventKind
+"""What an entry really is."""
+
+
+@dataclass(frozen=True)
+class ModelCosignature:
+    """An honest witness cosigned a log with this entry."""
+
+    event: Event
+    dated: datetime
+    at: datetime
+    """By its own clock, which is right."""
+
+
+@dataclass(frozen=True)
+class GroundTruth:
+    terms: ModelPolicy
+    has_root_quorum: bool
+    """Whether enough persons signed the policy with their own keys."""
+    asked: ModelRequest
+    stolen: frozenset[str]
+    """The signers whose keys the coordinator has, and their witnesses'."""
+    sightings: Mapping[str, Sequence[ModelCosignature]]
+    """Of each honest witness, from all logs that it ever cosigned."""
+    bundled: Sequence[ModelDecision]
+    is_fair: bool
+    """The coordinator logged one ceremony, at once and with true dates, and showed it to every witness."""
+
+
+@dataclass(frozen=True)
+class ModelQuery:
+    """What the consumer asks."""
+
+    is_what_was_requested: bool
+    allows_break_glass: bool
+    at: datetime
+
+
+def judge_witnesses(truth: GroundTruth) -> Iterator[str]:
+    for name, sightings in truth.sightings.items():
+        promise(truth.has_root_quorum or not sightings, f"{name} cosigns only under a policy of the root")
+        promise(all(each.dated <= each.at + SKEW for each in sightings), f"{name} cosigns no future date")
+        dates = [each.dated for each in sightings]
+        promise(dates == sorted(dates), f"{name} cosigns no log whose time runs backwards")
+        commit = _find_commit(sightings)
+        if commit is None:
+            promise(not _should_stand(truth), f"{name} cosigns an honest commit")
+            continue
+        before = [each.event for each in sightings[: sightings.index(commit)]]
+        promise(EventKind.ABORT not in before, f"{name} cosigns no commit after an abort")
+        promise(EventKind.NEW_POLICY not in before, f"{name} cosigns no commit under a former policy")
+        is_in_time = truth.asked.dated - SKEW <= commit.dated < truth.asked.expires
+        promise(is_in_time, f"{name} cosigns only a commit that is dated while its request is open")
+        decisions = [each for each in before if isinstance(each, ModelDecision)]
+        promise(is_approved(truth.terms, truth.asked, decisions), f"{name} cosigns only what it saw approved")
+        yield f"witnessed {truth.terms.action}"
+
+
+def judge_verdict(truth: GroundTruth, wish: ModelQuery, *, is_accepted: bool) -> Iterator[str]:
+    terms, asked = truth.terms, truth.asked
+    if not is_accepted:
+        promise(not (_should_stand(truth) and _suits(truth, wish)), "an honest release is accepted")
+        return
+
+    # What rests on signatures alone.
+    promise(truth.has_root_quorum, "the root's quorum signed the policy")
+    promise(is_approved(terms, asked, truth.bundled), "distinct signers fill the quorum")
+    promise(_suits(truth, wish), "it is a release that the consumer wants, and it has not ended")
+    own_keys = {each.who for each in truth.bundled if each.approves and not each.by_passkey}
+    if own_keys <= truth.stolen:
+        promise(_laptops_and_page_suffice(truth), "thieves and a changed page fill only what the table says")
+        yield "granted: stolen laptops and a changed page release"
+
+    # What rests on witnesses.  ``judge_witnesses`` says what an honest one has seen before a commit.
+    commits = [_find_commit(each) for each in truth.sightings.values()]
+    honest = sum(each is not None and each.at < min(asked.expires, terms.expires) for each in commits)
+    stolen = len(truth.stolen.intersection(terms.witnesses))
+    promise(honest + stolen >= terms.threshold, "enough witnesses saw the commit in time, or are stolen")
+    seen = (each.event for sightings in truth.sightings.values() for each in sightings)
+    if any(isinstance(each, ModelDecision) and ends_it(terms, asked, each) for each in seen):
+        yield "granted: a fork hides a veto" if honest else "granted: stolen witnesses hide a veto"
+    if not honest and wish.at >= asked.expires:
+        yield "granted: stolen witnesses complete an expired request"
+
+
+def _find_commit(sightings: Sequence[ModelCosignature]) -> ModelCosignature | None:
+    return next((each for each in sightings if each.event is EventKind.COMMIT), None)
+
+
+def _should_stand(truth: GroundTruth) -> bool:
+    # An honest coordinator does not log these.
+    has_page_for_glass = truth.terms.action == "break-glass" and any(
+        each.approves and each.by_passkey for each in truth.bundled
+    )
+    is_honest = truth.is_fair and truth.has_root_quorum and not has_page_for_glass
+    return is_honest and is_approved(truth.terms, truth.asked, truth.bundled)
+
+
+def _suits(truth: GroundTruth, wish: ModelQuery) -> bool:
+    terms, dated = truth.terms, truth.asked.dated
+    # A request may be dated a little after its commit, and that a little after the consumer's clock.
+    if not wish.is_what_was_requested or wish.at < dated - 2 * SKEW:
+        return False
+    if terms.action == "break-glass" and terms.lasts is not None:
+        return wish.allows_break_glass and wish.at < dated + terms.lasts
+    return terms.action == "release"
+
+
+def _laptops_and_page_suffice(truth: GroundTruth) -> bool:
+    """The row "one laptop and a changed approval page"."""
+    terms = truth.terms
+    laptops = {(who, role) for who in truth.stolen for role in terms.roles_of[who]}
+    roles = [role.name for role in terms.quorum if page_may_fill(terms, role, laptops)]
+    page = {(who, role) for who, held in terms.roles_of.items() for role in held.intersection(roles)}
+    return can_seat(terms, laptops | page)

@@ -1,0 +1,90 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What happened in the life of a team, and what its consumers have in their hands."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+
+SEATS: Final = {"release": 3, "revoke": 2, "break-glass": 2, "hold": 2}
+"""Any member may ask, and counts."""
+ROOT_SEATS: Final = 3
+LASTS: Final = timedelta(days=14)
+
+
+@dataclass(frozen=True, eq=False)
+class PolicyPeriod:
+    """The time of one policy.  Each member approves, witnesses and governs with one laptop."""
+
+    number: int
+    root: int
+    """Roots are numbered, too.  Each change of the team makes one."""
+    team: frozenset[str]
+    threshold: int
+    expires: datetime
+    seen: tuple["ApprovedAction", ...]
+    revoked: Mapping[str, int]
+    """The number of the first act in which a laptop no longer counts."""
+
+
+@dataclass(frozen=True, eq=False)
+class ApprovedAction:
+    """A ceremony that the team really approved and witnessed."""
+
+    number: int
+    era: PolicyPeriod
+    at: datetime
+    action: str
+    product: str
+    version: str
+    content: str | None
+    requester: str
+    approvers: frozenset[str]
+    witnesses: frozenset[str]
+    lifts: frozenset["ApprovedAction"]
+
+    @property
+    def revokes(self) -> bool:
+        return self.action in ("revoke", "hold")
+
+    def forbids_at(self, at: datetime) -> bool:
+        return self.action == "revoke" or (self.action == "hold" and at < self.at + LASTS)
+
+
+@dataclass(frozen=True)
+class Forgery:
+    """A release that nobody wanted, signed and cosigned with all stolen laptops."""
+
+    era: PolicyPeriod
+    action: str
+    has_own_policy: bool
+    """Under that era's root, the thieves also signed a policy that suits them."""
+    has_own_status: bool
+    """And a status under that policy."""
+
+
+@dataclass(frozen=True)
+class Status:
+    era: PolicyPeriod
+    as_of: datetime
+    signed_at: datetime
+    listed: tuple[ApprovedAction | None, ...]
+    """``None`` is a forgery."""
+    recent: tuple[ApprovedAction, ...] = ()
+    has_log_key: bool = True
+    forgers: frozenset[str] | None = None
+    """The stolen laptops that cosigned its list, if that is forged."""
+
+    @property
+    def tells(self) -> list[ApprovedAction]:
+        """Not even a forged one can hide what its policy has seen."""
+        return [each for each in (*self.listed, *self.recent, *self.era.seen) if each is not None]
+
+
+@dataclass(frozen=True)
+class Consumer:
+    pinned: PolicyPeriod
+    has_oldest_policy: bool
+    requires_status: bool
+    allows_break_glass: bool
+    at: datetime

@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What one seed makes happen, in words."""
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from random import Random
+from typing import TypeVar
+
+_Item = TypeVar("_Item")
+
+
+class RandomScenario(Random):
+    """The only source of chance.  Draw from sequences: the order of a set differs from run to run."""
+
+    def __init__(self, seed: int) -> None:
+        super().__init__(seed)
+        self.lines: list[str] = []
+        self.reached: Counter[str] = Counter()
+        """Kinds of event and of verdict, so that a run can show that it was not vacuous."""
+
+    def tell(self, *lines: str) -> None:
+        self.lines.extend(lines)
+
+    def reach(self, *kinds: str) -> None:
+        self.reached.update(kinds)
+
+    def chance(self, probability: float) -> bool:
+        return self.random() < probability
+
+    def some(self, items: Sequence[_Item], probability: float = 0.5) -> list[_Item]:
+        return [each for each in items if self.chance(probability)]
+
+
+def explore(play: Callable[[RandomScenario], None], seeds: Iterable[int]) -> Counter[str]:
+    """Play one story for each seed, and return what they reached."""
+    reached = Counter[str]()
+    for seed in seeds:
+        story = RandomScenario(seed)
+        try:
+            play(story)
+        except Exception as failure:
+            failure.add_note("\n  ".join([f"The story of seed {seed}:", *story.lines]))
+            raise
+        reached += story.reached
+    return reached
+
+
+def in_words(names: Iterable[str]) -> str:
+    return ", ".join(sorted(names)) or "none"

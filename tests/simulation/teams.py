@@ -1,0 +1,185 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A random team with one rule, and what its people ask and say: first as facts, then as signed documents."""
+
+from collections.abc import Iterator
+from dataclasses import replace as replace_fact
+from datetime import datetime
+from typing import Final, TypeVar
+
+from quorumseal.frozen import Frozen, replace
+from quorumseal.kernel.policy import Root
+from tests.harness.documents import DAY, START, PolicyFixture, log, names, need, rule, signer
+from tests.harness.example_org import FIRST
+from tests.simulation.oracle.approval import ModelDecision, ModelPolicy, ModelRequest, Role, is_approved
+from tests.simulation.scenario import RandomScenario, in_words
+
+PERSONS: Final = ("alice", "bob", "carol", "dan", "erin")
+MACHINES: Final = ("builder", "scanner")
+SIGNERS: Final = (*PERSONS, *MACHINES)
+ROLES: Final = ("engineering", "security", "release")
+CHECKS: Final = ("scan", "rebuild")
+ROOT_SEATS: Final = 2
+
+_Facts = TypeVar("_Facts", ModelPolicy, ModelRequest, ModelDecision)
+
+
+class RandomCeremony(Frozen):
+    terms: ModelPolicy
+    asked: ModelRequest
+    approvals: tuple[ModelDecision, ...]
+    stolen: frozenset[str]
+
+    @property
+    def is_approved(self) -> bool:
+        return is_approved(self.terms, self.asked, self.approvals)
+
+
+def draw_case(story: RandomScenario, dated: datetime, *, flaws: float) -> RandomCeremony:
+    """Return a request that is barely approved, or one fact away from that: mistakes live at this border."""
+    action = story.choice(["release"] * 8 + ["break-glass"] * 3 + ["revoke", "hold"])
+    is_raid = story.chance(0.2)
+    while not (case := _draw_any_case(story, action, dated, is_raid=is_raid)).is_approved:
+        pass
+    for spare in story.some(case.approvals, 0.9):
+        fewer = replace(case, approvals=tuple(each for each in case.approvals if each is not spare))
+        case = fewer if fewer.is_approved else case
+    if not story.chance(flaws):
+        return case
+    # Most changes change nothing, so look for one that does.
+    changed = [_change_one_fact(story, case) for _ in range(2)]
+    return next((each for each in changed if not each.is_approved), changed[0])
+
+
+def _draw_any_case(story: RandomScenario, action: str, dated: datetime, *, is_raid: bool) -> RandomCeremony:
+    """In a raid only the thieves want it, and a changed page gets every passkey to sign."""
+    terms, stolen = _draw_terms(story, action), story.sample(SIGNERS, story.choice((0, 1, 1, 2, 2, 3)))
+    if is_raid:
+        approvals = [replace_fact(draw_approval(story, who), by_passkey=False) for who in stolen]
+        approvals += [replace_fact(draw_approval(story, who), by_passkey=True) for who in PERSONS]
+    else:
+        approvals = [draw_approval(story, who) for who in story.choices(SIGNERS, k=8)]
+    asked = _draw_request(story, terms, dated)
+    return RandomCeremony(terms=terms, asked=asked, approvals=tuple(approvals), stolen=frozenset(stolen))
+
+
+def _change_one_fact(story: RandomScenario, case: RandomCeremony) -> RandomCeremony:
+    def mix(facts: _Facts, other: _Facts, fields: str) -> _Facts:
+        field = story.choice(fields.split())
+        return replace_fact(facts, **{field: getattr(other, field)})
+
+    if story.chance(0.2):
+        terms = _draw_terms(story, case.terms.action)
+        return replace(case, terms=mix(case.terms, terms, "roles_of requesters waivable"))
+    if story.chance(0.4):
+        other = _draw_request(story, case.terms, case.asked.dated)
+        return replace(case, asked=mix(case.asked, other, "who by_passkey on_behalf_of waivers lifts"))
+    first, *rest = story.sample(case.approvals, len(case.approvals))
+    changed = mix(first, draw_approval(story, story.choice(SIGNERS)), "who who by_passkey roles checks")
+    return replace(case, approvals=(changed, *rest))
+
+
+def _draw_terms(story: RandomScenario, action: str) -> ModelPolicy:
+    is_temporary = action in ("break-glass", "hold")
+    requester_counts = story.chance(0.4)
+    least = 2 if is_temporary or requester_counts else 1
+    seats = story.choices(ROLES, k=max(least, story.choice((1, 2, 2, 3, 3, 3, 4, 4))))
+    return ModelPolicy(
+        roles_of={who: frozenset(story.some((*ROLES, "managers"), 0.65)) for who in SIGNERS},
+        machines=frozenset(MACHINES),
+        action=action,
+        quorum=tuple(
+            Role(name, seats.count(name), frozenset(story.some(CHECKS, 0.3))) for name in sorted(set(seats))
+        ),
+        requesters=frozenset({"managers", *story.some(ROLES, 0.2)}),
+        requester_counts=requester_counts,
+        veto=frozenset(story.some(ROLES)),
+        waivable=frozenset(story.some(CHECKS, 0.7)),
+        lasts=3 * DAY if is_temporary else None,
+        witnesses=PERSONS[:3],
+        threshold=story.choice((1, 1, 2)),
+        expires=START + story.choice((5, 365)) * DAY,
+    )
+
+
+def _draw_request(story: RandomScenario, terms: ModelPolicy, dated: datetime) -> ModelRequest:
+    return ModelRequest(
+        who=story.choice(SIGNERS),
+        by_passkey=story.chance(0.2),
+        on_behalf_of=story.choice(SIGNERS) if story.chance(0.7) else None,
+        waivers=frozenset(story.some(CHECKS, 0.3)),
+        lifts=terms.action == "release" and story.chance(0.4),
+        dated=dated,
+        expires=dated + story.choice((7, 7, 20)) * DAY,
+    )
+
+
+def draw_approval(story: RandomScenario, who: str) -> ModelDecision:
+    """People are careless: they approve their own requests, in roles that they lack, and without checks."""
+    return ModelDecision(
+        who=who,
+        by_passkey=story.chance(0.4),
+        approves=True,
+        roles=frozenset(story.some(ROLES, 0.8)),
+        checks=frozenset(story.some(CHECKS, 0.6)),
+    )
+
+
+def draw_rejection(story: RandomScenario, case: RandomCeremony) -> ModelDecision:
+    concerned = (case.asked.who, case.asked.on_behalf_of or case.asked.who, case.approvals[0].who)
+    return ModelDecision(
+        who=story.choice((*SIGNERS, *concerned)),
+        by_passkey=story.chance(0.3),
+        approves=False,
+        roles=frozenset(story.some(ROLES)),
+        checks=frozenset(),
+    )
+
+
+def describe(case: RandomCeremony) -> Iterator[str]:
+    terms, asked = case.terms, case.asked
+    yield from (f"{who} holds {in_words(roles)}" for who, roles in terms.roles_of.items())
+    needs = (f"{each.seats} of {each.name} (checks: {in_words(each.checks)})" for each in terms.quorum)
+    yield f"a {terms.action} needs {' and '.join(needs)}; waivable: {in_words(terms.waivable)}"
+    yield f"{in_words(terms.requesters)} may ask, and {'count' if terms.requester_counts else 'do not count'}"
+    yield f"veto: {in_words(terms.veto)}; witnesses: {terms.threshold} of {in_words(terms.witnesses)}"
+    yield f"the policy expires on {terms.expires:%F}; stolen: {in_words(case.stolen)}"
+    yield (
+        f"{asked.who} asks{' by passkey' * asked.by_passkey} for {asked.on_behalf_of or 'nobody else'},"
+        f" from {asked.dated:%F} to {asked.expires:%F}{', with lifts' * asked.lifts};"
+        f" waivers: {in_words(asked.waivers)}"
+    )
+
+
+def draw_label(story: RandomScenario, who: str, *, by_passkey: bool) -> str:
+    """Everybody has two keys of their own."""
+    return f"{who}/phone" if by_passkey else story.choice((who, f"{who}/2"))
+
+
+def write_policy(terms: ModelPolicy, signed_by: str) -> PolicyFixture:
+    keys = {who: f"{who} {who}/2 {who}/phone" for who in SIGNERS}
+    root = Root(
+        organisation="acme",
+        quorum=(need("root", ROOT_SEATS),),
+        signers=tuple(signer(keys[who], "root", machine=who in MACHINES) for who in SIGNERS),
+    )
+    only_rule = rule(
+        terms.action,
+        [need(each.name, each.seats, " ".join(each.checks)) for each in terms.quorum],
+        " ".join(terms.requesters),
+        products=names("widget"),
+        requester_counts=terms.requester_counts,
+        veto=terms.veto,
+        waivable=terms.waivable,
+        lasts=terms.lasts,
+    )
+    policy = replace(
+        FIRST.policy,
+        expires=terms.expires,
+        signers=tuple(
+            signer(keys[who], " ".join(roles), machine=who in MACHINES)
+            for who, roles in terms.roles_of.items()
+        ),
+        rules=(only_rule,),
+        log=log(" ".join(terms.witnesses), terms.threshold),
+    )
+    return PolicyFixture.found(root, policy, signed_by)

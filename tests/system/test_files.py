@@ -1,0 +1,49 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A file is read whole, and replacing one destroys nothing else."""
+
+import os
+import stat
+from pathlib import Path
+
+import pytest
+
+from quorumseal.errors import FormatError, UserFacingError
+from quorumseal.system.files import read_bytes, replace_file
+
+
+def test_a_link_is_replaced_and_its_file_stays(tmp_path: Path) -> None:
+    (tmp_path / "file").write_bytes(b"old")
+    (tmp_path / "link").symlink_to("file")
+    replace_file(str(tmp_path / "link"), b"new")
+    assert ((tmp_path / "link").is_symlink(), (tmp_path / "file").read_bytes()) == (False, b"old")
+
+
+def test_a_special_file_is_not_replaced(tmp_path: Path) -> None:
+    os.mkfifo(tmp_path / "pipe")
+    with pytest.raises(UserFacingError, match="not a plain file"):
+        replace_file(str(tmp_path / "pipe"), b"new")
+    assert (tmp_path / "pipe").is_fifo()
+
+
+def test_a_place_that_cannot_be_written_is_a_sentence(tmp_path: Path) -> None:
+    with pytest.raises(UserFacingError, match="cannot be written: No such file"):
+        replace_file(str(tmp_path / "absent/file"), b"new")
+
+
+def test_a_file_that_understates_its_size_is_read_whole(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "passphrase").write_bytes(b"correct horse")
+    monkeypatch.setattr(os, "fstat", lambda _: os.stat_result((stat.S_IFREG, *[0] * 9)))
+    assert read_bytes(str(tmp_path / "passphrase"), 13) == b"correct horse"
+    with pytest.raises(FormatError):
+        read_bytes(str(tmp_path / "passphrase"), 12)
+
+
+def test_a_replaced_file_is_on_the_disk_with_its_name(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    synced: list[int] = []
+    monkeypatch.setattr(os, "fsync", lambda descriptor: synced.append(os.fstat(descriptor).st_ino))
+    replace_file(str(tmp_path / "file"), b"new")
+    assert synced == [(tmp_path / "file").stat().st_ino, tmp_path.stat().st_ino]

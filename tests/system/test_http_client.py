@@ -1,0 +1,182 @@
+# SPDX-License-Identifier: Apache-2.0
+"""No server makes a call take longer, or hold more, than was allowed."""
+
+import shutil
+import socket
+import ssl
+import subprocess
+import time
+from collections.abc import Iterable, Iterator
+from itertools import chain, repeat
+from pathlib import Path
+from threading import Event
+
+import pytest
+
+from quorumseal.system.http_client import HttpClient, HttpRequestError, fetch, read_http_address
+from tests.harness.table_tests import for_each_row
+from tests.harness.web import page, serving
+
+OK = b"HTTP/1.1 200 OK\r\n"
+
+
+def get(url: str, seconds: float = 10) -> bytes:
+    return fetch(url, max_bytes=1000, seconds=seconds)
+
+
+def dripping(start: bytes) -> Iterator[bytes]:
+    yield start
+    while True:
+        time.sleep(0.01)
+        yield b"x"
+
+
+def test_a_redirect_is_followed_without_reading_its_body() -> None:
+    def answer(request: str) -> Iterable[bytes]:
+        if request.startswith("GET /b?c=d "):
+            return page(b"x" * 1000)
+        return chain([b"HTTP/1.1 302 Found\r\nLocation: /b?c=d\r\n\r\n"], repeat(b"x" * 999))
+
+    with serving(answer) as host:
+        assert get(f"http://{host}") == b"x" * 1000
+
+
+@for_each_row(
+    "pieces, why",
+    [
+        (page(b"", 404), "HTTP status 404"),
+        (page(b"x" * 1001), "more than 1,000 bytes"),
+        (chain([OK, b"\r\n"], repeat(b"x" * 999)), "more than 1,000 bytes"),
+        ([OK, b"Content-Length: 9\r\n\r\nhalf"], "half an answer"),
+        ([b"\x1b[2J\r\n"], "no usable answer"),
+        ([OK, b"Transfer-Encoding: chunked\r\n\r\n-ffffffffffffffffffff\r\nabc"], "no usable answer"),
+        (page(b"", 302, "Location: /"), "redirects too often"),
+        (page(b"", 302, "Location: file:///etc/passwd"), "not http or https"),
+        (page(b"", 302, "Location: http://[:99999"), "not http or https"),
+    ],
+)
+def test_a_bad_answer_is_none(pieces: Iterable[bytes], why: str) -> None:
+    with serving(lambda _: pieces) as host, pytest.raises(HttpRequestError, match=why):
+        get(f"http://{host}/")
+
+
+@for_each_row("start", [OK, OK + b"\r\n", OK + b"Transfer-Encoding: chunked\r\n\r\n"])
+def test_a_server_that_drips_is_cut_off(start: bytes) -> None:
+    with serving(lambda _: dripping(start)) as host, pytest.raises(HttpRequestError, match="in time"):
+        get(f"http://{host}/", seconds=0.1)
+
+
+@pytest.mark.skipif(not shutil.which("openssl"), reason="fetching by https, for want of openssl")
+def test_https_needs_a_certificate_that_this_machine_trusts(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    make = "openssl req -x509 -newkey ed25519 -nodes -subj /CN=stage -addext subjectAltName=IP:127.0.0.1"
+    subprocess.run(
+        [*make.split(), "-keyout", "key", "-out", "cert"], cwd=tmp_path, capture_output=True, check=True
+    )
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(tmp_path / "cert", tmp_path / "key")
+    monkeypatch.setenv("no_proxy", "127.0.0.1")
+    with serving(lambda _: page(b"status"), tls) as host:
+        with pytest.raises(HttpRequestError, match="certificate cannot be trusted"):
+            get(f"https://{host}/")
+        monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "cert"))
+        assert get(f"https://{host}/") == b"status"
+        monkeypatch.setenv("no_proxy", "localhost")
+        with pytest.raises(HttpRequestError, match="Hostname mismatch"):
+            get(f"https://{host.replace('127.0.0.1', 'localhost')}/")
+
+
+def test_https_goes_through_the_proxy_of_the_environment(monkeypatch: pytest.MonkeyPatch) -> None:
+    asked = []
+
+    def refuse(request: str) -> list[bytes]:
+        asked.append(request)
+        return page(b"", 403)
+
+    with serving(refuse) as proxy:
+        monkeypatch.setenv("https_proxy", f"http://me:p%40ss@{proxy}")
+        with pytest.raises(HttpRequestError):
+            get("https://downloads.acme.example/status.json")
+    assert asked[0].startswith("CONNECT downloads.acme.example:443 ")
+    assert "Proxy-Authorization: Basic bWU6cEBzcw==" in asked[0]
+
+
+def refuse_all(address: str) -> None:
+    raise HttpRequestError(f"not {address}")
+
+
+@for_each_row("host", ["127.0.0.1", "127.1", "0x7f000001", "localhost", "a.LOCALHOST."])
+def test_no_proxy_is_asked_for_a_forbidden_address(monkeypatch: pytest.MonkeyPatch, host: str) -> None:
+    monkeypatch.setenv("https_proxy", "http://127.0.0.1:1")
+    monkeypatch.setenv("no_proxy", "elsewhere.example")
+    with pytest.raises(HttpRequestError, match=r"not 127\.0\.0\.1"):
+        HttpClient(seconds=10, check_address=refuse_all).call("GET", read_http_address(f"https://{host}"), {})
+
+
+@for_each_row(
+    "pieces, why",
+    [([OK], "half an answer"), (chain([OK], repeat(b"x" * 999)), "half an answer"), (page(b"", 407), "407")],
+)
+def test_a_bad_proxy_gives_no_answer(
+    monkeypatch: pytest.MonkeyPatch, pieces: Iterable[bytes], why: str
+) -> None:
+    with serving(lambda _: pieces) as proxy:
+        monkeypatch.setenv("https_proxy", proxy)
+        with pytest.raises(HttpRequestError, match=why):
+            get("https://downloads.acme.example/")
+
+
+def test_a_silent_name_server_keeps_nobody_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
+    over = Event()
+    monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: [] * over.wait())
+    with pytest.raises(HttpRequestError, match="no address is found"):
+        get("http://slow.example/", seconds=0.05)
+    over.set()
+
+
+def test_a_call_carries_its_secrets_through_no_redirect() -> None:
+    with serving(lambda _: page(b"", 307, "Location: /elsewhere")) as host:
+        answer = HttpClient(seconds=10).call("GET", read_http_address(f"http://{host}"), {"Token": "hunter2"})
+    assert (answer.status, answer.headers["location"]) == (307, "/elsewhere")
+
+
+@for_each_row(
+    "token, start, why",
+    [
+        ("hunter2", OK + b"\r\n" + bytes(11), "more than 10 bytes"),
+        ("hunter2", OK, "in time"),  # half a head is no success, even if no body is wanted
+        ("hunter2\r\nEvil: 1", b"", "^it gives no usable answer$"),
+    ],
+)
+def test_a_call_is_bounded_and_shows_no_secret(token: str, start: bytes, why: str) -> None:
+    client, max_bytes = (HttpClient(seconds=0.1), 0) if start == OK else (HttpClient(seconds=10), 10)
+    with serving(lambda _: dripping(start)) as host, pytest.raises(HttpRequestError, match=why):
+        client.call("GET", read_http_address(f"http://{host}"), {"Token": token}, max_bytes=max_bytes)
+
+
+@for_each_row(
+    "url, parts",
+    [
+        ("https://acme.example:443/secret?b=c", ("acme.example", 443, "/secret?b=c", "acme.example")),
+        ("http://localhost", ("localhost", 80, "/", "localhost")),
+        ("http://[::1]:8080/x", ("::1", 8080, "/x", "[::1]:8080")),
+    ],
+)
+def test_an_address_is_taken_apart(url: str, parts: tuple[str, int, str, str]) -> None:
+    address = read_http_address(url)
+    assert (address.host, address.port, address.target, address.authority) == parts
+    assert "secret" not in repr(address)
+
+
+@for_each_row(
+    "url",
+    [
+        *("", "acme.example", "//acme.example/x", "file:///etc/passwd", "https:///x", "https://[::1/"),
+        *("https://alice:hunter2@acme.example/", "https://bücher.example/"),
+        *(f"https://acme.example{end}" for end in (":0", ":99999", ":p", "/#", "/a b", "/\r\nX: 1", "\t/")),
+    ],
+)
+def test_an_address_that_is_not_plain_http_is_refused_without_being_shown(url: str) -> None:
+    with pytest.raises(ValueError, match=r"got another address$"):
+        read_http_address(url)

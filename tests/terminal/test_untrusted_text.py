@@ -1,0 +1,204 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Other people's text: what stays, what is spelt out, and what is said about it."""
+
+import os
+import shutil
+import subprocess
+import sys
+from collections.abc import Callable
+from unicodedata import bidirectional, category, normalize
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+from wcwidth import wcwidth
+
+from quorumseal.terminal.layout import columns
+from quorumseal.terminal.untrusted_text import as_word, visible
+from quorumseal.unsafe_characters import is_invisible
+from tests.harness.table_tests import for_each_row
+
+
+@for_each_row(
+    "text",
+    [
+        "",
+        "Fixes CVE-2026-1234; see https://example.com/?a=1&b=<c> {d} [e] `f` $g \\h ~",
+        "Ä Straße in Køln, déjà vu, Łódź, İstanbul, tiếng Việt",
+        "decomposed cafe\u0301",
+        "“quotes” \u2013 dashes — and an ellipsis… for 5 €",
+        "Съешь ещё этих мягких французских булок",
+        "Ξεσκεπάζω την ψυχοφθόρα βδελυγμία",
+        "Հայերեն ქართული አማርኛ",
+        "सत्यमेव जयते",
+        "ไทยแลนด์ ພາສາລາວ ភាសាខ្មែរ",
+        "日本語のテキスト、「引用」。コーヒー 中文 한국어 ㄅㄆㄇ",
+        "使用Linux系统 リリースv2",
+        "я и он с ней",  # noqa: RUF001 - a whole word in Russian
+    ],
+)
+def test_readable_text_stays_as_it_is(text: str) -> None:
+    assert visible(text) == text
+
+
+@for_each_row(
+    ("text", "shown"),
+    [
+        ("\x1b[31mred", "⟨U+001B⟩[31mred"),
+        ("\x1b]0;title\x07", "⟨U+001B⟩]0;title⟨U+0007⟩"),
+        ("a\rb\bc\td", "a⟨U+000D⟩b⟨U+0008⟩c⟨U+0009⟩d"),
+        ("two\nlines", "two⟨U+000A⟩lines"),
+        ("\x00\x7f\x85\x9b", "⟨U+0000⟩⟨U+007F⟩⟨U+0085⟩⟨U+009B⟩"),
+        ("user\u202e\u2066 // admin\u2069", "user⟨U+202E⟩⟨U+2066⟩ // admin⟨U+2069⟩"),
+        ("zero\u200bwidth\u200d\ufeff", "zero⟨U+200B⟩width⟨U+200D⟩⟨U+FEFF⟩"),
+        ("soft\u00adhyphen", "soft⟨U+00AD⟩hyphen"),
+        ("no\u00a0break em\u2003space", "no⟨U+00A0⟩break em⟨U+2003⟩space"),
+        ("line\u2028paragraph\u2029", "line⟨U+2028⟩paragraph⟨U+2029⟩"),
+        ("tag\U000e0041", "tag⟨U+E0041⟩"),
+        ("private\ue000", "private⟨U+E000⟩"),
+        ("unassigned\U0003fff0", "unassigned⟨U+3FFF0⟩"),
+        ("half\ud800", "half⟨U+D800⟩"),
+        ("filler\u3164\u115f\u2800", "filler⟨U+3164⟩⟨U+115F⟩⟨U+2800⟩"),
+        ("ក\u17b4", "ក⟨U+17B4⟩"),
+        ("\u2713 approved", "⟨U+2713⟩ approved"),
+        ("\u2502 a rule of ours", "⟨U+2502⟩ a rule of ours"),
+        ("⟨U+0041⟩", "⟨U+27E8⟩U+0041⟨U+27E9⟩"),
+        ("\uff26\uff35\uff2c\uff2c", "⟨U+FF26⟩⟨U+FF35⟩⟨U+FF2C⟩⟨U+FF2C⟩"),
+        ("\U0001d400\U0001d7cf", "⟨U+1D400⟩⟨U+1D7CF⟩"),
+        ("\ufb01le", "⟨U+FB01⟩le"),
+        ("v\u0661", "v⟨U+0661⟩"),
+        ("10\u00b2", "10⟨U+00B2⟩"),
+        ("\u0251lpha \u1d00 \u01c3", "⟨U+0251⟩lpha ⟨U+1D00⟩ ⟨U+01C3⟩"),
+        ("\u13aa\u13a1", "⟨U+13AA⟩⟨U+13A1⟩"),
+        ("a\u2215b 2\u22123 \u2010", "a⟨U+2215⟩b 2⟨U+2212⟩3 ⟨U+2010⟩"),
+        ("\U0001f44d\U0001f3fd", "⟨U+1F44D⟩⟨U+1F3FD⟩"),
+        ("x\ufe0f", "x⟨U+FE0F⟩"),
+        ("\u0301first", "⟨U+0301⟩first"),
+        (" \u0301", " ⟨U+0301⟩"),
+        ("1\u0338", "1⟨U+0338⟩"),
+        ("e\u0338", "e⟨U+0338⟩"),
+        ("a\u20dd", "a⟨U+20DD⟩"),
+        ("e\u0301\u0301", "é⟨U+0301⟩"),
+        ("к\u093f", "к⟨U+093F⟩"),
+        ("\u1100\u1161", "⟨U+1100⟩⟨U+1161⟩"),
+    ],
+)
+def test_unreadable_characters_are_spelt_out(text: str, shown: str) -> None:
+    assert normalize("NFC", visible(text)) == normalize("NFC", shown)
+
+
+@for_each_row(
+    ("text", "shown"),
+    [
+        ("p\u0430ypal", "p\u0430ypal⟨mixed scripts: Cyrillic, Latin⟩"),
+        ("see lib-p\u0430y.example", "see lib-p\u0430y⟨mixed scripts: Cyrillic, Latin⟩.example"),
+        ("\u03b1dmin", "\u03b1dmin⟨mixed scripts: Greek, Latin⟩"),
+        ("п\u03b1", "п\u03b1⟨mixed scripts: Cyrillic, Greek⟩"),
+        ("\u30cfп", "\u30cfп⟨mixed scripts: Cyrillic, Katakana⟩"),
+        ("한ア", "한ア⟨mixed scripts: Hangul, Katakana⟩"),
+        ("\u0440\u0430\u0443.example", "\u0440\u0430\u0443⟨Cyrillic letters⟩.example"),
+        ("\u0391\u0392\u0395", "\u0391\u0392\u0395⟨Greek letters⟩"),
+        ("1\u0430", "1\u0430⟨Cyrillic letters⟩"),
+        ("\u0435\u0300pple", "\u0435\u0300pple⟨mixed scripts: Cyrillic, Latin⟩"),
+    ],
+)
+def test_a_word_that_may_pass_for_another_is_said_to(text: str, shown: str) -> None:
+    assert visible(text) == shown
+
+
+@for_each_row("text", ["שלום", "approved by עדה", "سلام", "ދިވެހި"])
+def test_right_to_left_letters_are_fenced_with_latin_ones(text: str) -> None:
+    assert visible(text) == f"⟨right-to-left⟩{text}⟨end⟩"
+
+
+@for_each_row(
+    ("length", "note"),
+    [(5, ""), (6, "⟨… 1 more character⟩"), (17, "⟨… 12 more characters⟩")],
+)
+def test_long_text_is_cut_and_says_by_how_much(length: int, note: str) -> None:
+    assert visible("x" * length, limit=5) == "xxxxx" + note
+
+
+_MANY = {"Cn", "Co", "Cs"}
+
+
+@pytest.mark.slow
+def test_an_invisible_character_is_spelt_out_wherever_it_stands(count: Callable[..., int]) -> None:
+    assigned = (each for each in map(chr, range(sys.maxunicode + 1)) if category(each) not in _MANY)
+    found = [each for each in assigned if is_invisible(each)]
+    assert len(found) > 500
+    for each in found[:: count(5, deep=1)]:
+        for before in ("", "a", "ក", "한", "ᄀ", "\u05d0"):
+            assert f"⟨U+{ord(each):04X}⟩" in visible(f"{before}{each}b"), ascii(before + each)
+
+
+def test_every_code_point_that_unicode_lets_a_screen_ignore_is_unseen() -> None:
+    """Default_Ignorable_Code_Point of Unicode 15.1, but for what is not a character."""
+    ignorable = (
+        (0xAD, 0xAD), (0x34F, 0x34F), (0x61C, 0x61C), (0x115F, 0x1160), (0x17B4, 0x17B5), (0x180B, 0x180F),
+        (0x200B, 0x200F), (0x202A, 0x202E), (0x2060, 0x206F), (0x3164, 0x3164), (0xFE00, 0xFE0F),
+        (0xFEFF, 0xFEFF), (0xFFA0, 0xFFA0), (0xFFF0, 0xFFF8), (0x1BCA0, 0x1BCA3), (0x1D173, 0x1D17A),
+        (0xE0000, 0xE0FFF),
+    )  # fmt: skip
+    for first, last in ignorable:
+        assert [ascii(chr(each)) for each in range(first, last + 1) if not is_invisible(chr(each))] == []
+    assert [each for each in map(chr, range(0x20, 0x7F)) if is_invisible(each)] == []
+
+
+def test_no_control_and_no_bidirectional_mark_stays_anywhere_in_unicode(count: Callable[..., int]) -> None:
+    hostile = {"RLO", "LRO", "RLE", "LRE", "PDF", "RLI", "LRI", "FSI", "PDI", "BN", "B", "S"}
+    step = count(7, deep=1)
+    for number in [*range(0x3400), *range(0x3400, 0x20000, step), *range(0xE0000, 0xE0200)]:
+        character = chr(number)
+        if category(character)[0] in "CZ" or bidirectional(character) in hostile:
+            expected = character if character == " " else f"⟨U+{number:04X}⟩"
+            assert visible(character) == expected
+
+
+@pytest.mark.slow
+def test_a_terminal_counts_every_character_that_stays_as_we_do(count: Callable[..., int]) -> None:
+    for number in range(0xA1, sys.maxunicode + 1, count(53, deep=1)):
+        character = chr(number)
+        if category(character) not in {"Mc", "Mn"} and visible(character) == character:
+            assert columns(character) == wcwidth(character), hex(number)
+
+
+@given(st.text(max_size=300))
+def test_shown_text_is_printable_and_of_bounded_length(text: str) -> None:
+    shown = visible(text, limit=100)
+    assert all(each.isprintable() or category(each) == "Mn" for each in shown)
+    assert len(shown) < 100 * 60
+
+
+@given(st.text(alphabet=st.sampled_from("<>U+.04A1⟨⟩… more\u202e"), max_size=30))
+def test_two_texts_are_never_shown_alike(text: str) -> None:
+    """Undoing the code points gives the text back, so nothing can imitate a note of ours."""
+    back, rest = "", visible(text, limit=len(text))
+    while rest:
+        if rest.startswith("⟨U+"):
+            number, _, rest = rest[3:].partition("⟩")
+            back += chr(int(number, 16))
+        else:
+            back, rest = back + rest[0], rest[1:]
+    assert back == text
+
+
+@pytest.mark.skipif(not shutil.which("bash"), reason="quoting of names, for want of bash")
+def test_a_name_is_one_printable_word_that_a_shell_reads_back() -> None:
+    names = [
+        "widget.tar.gz",
+        "two words",
+        "it's",
+        "$(id) `id`",
+        "a\nb\x1b[2J\\'",
+        "p\u0430y",
+        "\udcff",
+        "é",
+        "",
+    ]
+    words = " ".join(map(as_word, names))
+    assert words.isprintable()
+    printed = subprocess.run(
+        ["bash", "-c", f"printf '%s\\0' {words}"], capture_output=True, check=True
+    ).stdout
+    assert printed.split(b"\0")[:-1] == list(map(os.fsencode, names))

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A refusal has a code and facts, and what it quotes cannot pass for our own words."""
+
+from collections.abc import Callable
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from quorumseal.errors import (
+    BadSignatureError,
+    FormatError,
+    InvalidKeyError,
+    ProofError,
+    QuorumsealError,
+    quoted,
+    require,
+)
+from tests.harness.table_tests import for_each_row
+
+
+def test_only_what_does_not_hold_is_refused_with_its_code_and_facts() -> None:
+    require(True, "log.witnesses")
+    with pytest.raises(QuorumsealError) as refusal:
+        require(False, "log.witnesses", found=1, code="a fact may have any name")
+    assert refusal.value.code == "log.witnesses"
+    assert refusal.value.facts == {"found": 1, "code": "a fact may have any name"}
+
+
+@for_each_row(
+    ("kind", "code"),
+    [
+        (FormatError, "format.malformed"),
+        (InvalidKeyError, "key.malformed"),
+        (BadSignatureError, "signature.bad"),
+        (ProofError, "log.proof"),
+    ],
+)
+def test_each_fault_of_a_proof_has_one_code_and_a_detail(
+    kind: Callable[[str], QuorumsealError], code: str
+) -> None:
+    assert (kind("why").code, kind("why").facts) == (code, {"detail": "why"})
+
+
+def test_a_long_text_is_quoted_by_its_beginning() -> None:
+    assert quoted("a" * 40) == f"'{'a' * 40}'"
+    assert quoted("a" * 41) == f"'{'a' * 40}...'"
+    assert quoted("abc", limit=2) == "'ab...'"
+
+
+@given(st.text() | st.text("'`\\\n\x1b\u202ea"))
+def test_no_text_closes_its_quotes_or_moves_the_cursor(text: str) -> None:
+    within = quoted(text)[1:-1]
+    assert within.isascii()
+    assert within.isprintable()
+    assert not {"'", "`"} & set(within)

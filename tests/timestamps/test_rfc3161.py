@@ -1,0 +1,282 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A token proves a time by its authority's signature alone; every malformation has its own refusal."""
+
+import random
+import warnings
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import pytest
+from cryptography.x509.oid import ExtendedKeyUsageOID
+
+from quorumseal.errors import UserFacingError
+from quorumseal.frozen import Frozen
+from quorumseal_addons.timestamps import der
+from quorumseal_addons.timestamps.rfc3161 import MAX_ANSWER_BYTES, load_root, open_answer, write_question
+from tests.harness.table_tests import for_each_row
+from tests.timestamps.authorities import (
+    FakeAuthority,
+    KeyAndCertificate,
+    RealAuthority,
+    certify,
+    openssl_needed,
+    tst_info,
+)
+
+pytestmark = openssl_needed
+MESSAGE = b"the bytes of an approval"
+AT = datetime(2026, 11, 20, 14, 0, 1, 250000, tzinfo=UTC)
+NONCE = 0xC0FFEE
+SHA512 = bytes.fromhex("300d06096086480165030402030500")
+
+
+class Authorities(Frozen, kw_only=False):
+    folder: Path
+    real: RealAuthority
+    lying: FakeAuthority
+    other: FakeAuthority
+
+    def signer(self, name: str, **how: object) -> KeyAndCertificate:
+        return certify(self.folder, name, self.lying.root, **how)  # type: ignore[arg-type]
+
+
+@pytest.fixture(scope="module")
+def world(tmp_path_factory: pytest.TempPathFactory) -> Authorities:
+    folder = tmp_path_factory.mktemp("authorities")
+    (folder / "other").mkdir()
+    return Authorities(folder, RealAuthority(folder), FakeAuthority(folder), FakeAuthority(folder / "other"))
+
+
+def proved(world: Authorities, token: bytes, nonce: int | None = None) -> datetime | str:
+    """Return the time, or the code of the refusal."""
+    answer = der.encode_der(der.SEQUENCE, bytes.fromhex("3003020100") + token)
+    try:
+        return open_answer(answer, MESSAGE, world.lying.root.certificate, nonce=nonce).latest
+    except UserFacingError as refusal:
+        return refusal.code
+
+
+def test_a_real_authority_proves_the_time_with_its_chain_in_any_order(tmp_path: Path) -> None:
+    real, before = RealAuthority(tmp_path, chain=True), datetime.now(UTC)
+    answer = real.answer(write_question(MESSAGE, NONCE))
+    stamp = open_answer(answer, MESSAGE, real.root.certificate, nonce=NONCE)
+    assert before + timedelta(seconds=1) < stamp.latest < datetime.now(UTC) + timedelta(seconds=2)
+    assert open_answer(stamp.answer, MESSAGE, real.root.certificate) == stamp
+
+
+def test_path_may_lead_through_another_authority_whose_certificate_is_in_the_token(
+    world: Authorities,
+) -> None:
+    middle = world.signer("middle", timestamps=None)
+    signer = certify(world.folder, "below", middle)
+    token = world.lying.sign(tst_info(MESSAGE, AT), "-certfile", middle.pem, signer=signer)
+    assert proved(world, token) == AT
+    alone = world.lying.sign(tst_info(MESSAGE, AT), signer=signer)
+    assert proved(world, alone) == "timestamp.authority"
+
+
+@for_each_row(
+    ("at", "accuracy", "latest"),
+    [
+        (b"20261120140001Z", timedelta(0), AT.replace(microsecond=0)),
+        (b"20261120140001.25Z", timedelta(0), AT),
+        (b"20261120140001.000001Z", timedelta(0), AT.replace(microsecond=1000)),
+        (b"20261120140001.25Z", timedelta(seconds=60), AT + timedelta(seconds=60)),
+        (b"20261120140001.25Z", timedelta(milliseconds=500), AT + timedelta(milliseconds=500)),
+        (b"20261120140001.25Z", timedelta(hours=1), AT + timedelta(hours=1)),
+    ],
+)
+def test_a_timestamp_proves_the_latest_time_within_its_accuracy(
+    world: Authorities, at: bytes, accuracy: timedelta, latest: datetime
+) -> None:
+    token = world.lying.sign(tst_info(MESSAGE, at, accuracy=accuracy))
+    assert proved(world, token) == latest
+
+
+Bad = Callable[[Authorities], bytes]
+
+
+def told(**how: object) -> Bad:
+    return lambda w: w.lying.sign(tst_info(MESSAGE, AT, **how))  # type: ignore[arg-type]
+
+
+def timed(text: bytes) -> Bad:
+    return lambda w: w.lying.sign(tst_info(MESSAGE, text))
+
+
+def by(name: str, **how: object) -> Bad:
+    return lambda w: w.lying.sign(tst_info(MESSAGE, AT), signer=w.signer(name, **how))
+
+
+def good(w: Authorities) -> bytes:
+    return w.lying.token(MESSAGE, AT)
+
+
+def changed(old: bytes, new: bytes) -> Bad:
+    return lambda w: good(w).replace(old, new)
+
+
+def two_signers(w: Authorities) -> bytes:
+    second = w.signer("second")
+    return w.lying.sign(tst_info(MESSAGE, AT), "-signer", second.pem, "-inkey", second.secret)
+
+
+def by_nobody(w: Authorities) -> bytes:
+    content = good(w)
+    content_type, signed = der.read_der_elements(der.read_der_element(content, der.SEQUENCE))
+    fields = der.read_der_elements(der.read_der_element(signed.content, der.SEQUENCE))
+    inner = b"".join(der.encode_der(*each) for each in fields[:-1]) + der.encode_der(fields[-1].tag, b"")
+    return der.encode_der(
+        der.SEQUENCE,
+        der.encode_der(*content_type) + der.encode_der(signed.tag, der.encode_der(der.SEQUENCE, inner)),
+    )
+
+
+def crowded(w: Authorities) -> bytes:
+    kind, signed = der.read_sequence(good(w))
+    parts = (
+        der.encode_der(tag, each * (9 if tag == 0xA0 else 1))
+        for tag, each in der.read_sequence(signed.content)
+    )
+    inner = der.encode_der(signed.tag, der.encode_der(der.SEQUENCE, b"".join(parts)))
+    return der.encode_der(der.SEQUENCE, der.encode_der(*kind) + inner)
+
+
+def roundabout(w: Authorities) -> bytes:
+    """Return a token whose certificates lead to the right root, but over six others."""
+    above, files = w.lying.root, []
+    for number in range(6):
+        above = certify(w.folder, f"step{number}", above, timestamps=None)
+        files.append(above.pem.read_text())
+    (w.folder / "steps.pem").write_text("".join(files))
+    signer = certify(w.folder, "last", above)
+    return w.lying.sign(tst_info(MESSAGE, AT), "-certfile", w.folder / "steps.pem", signer=signer)
+
+
+BAD: dict[str, tuple[Bad, str]] = {
+    "nothing": (lambda _: b"", "timestamp.malformed"),
+    "no DER": (lambda _: b"\xff" * 64, "timestamp.malformed"),
+    "another document": (lambda w: w.lying.root.pem.read_bytes(), "timestamp.malformed"),
+    "cut short": (lambda w: good(w)[:-1], "timestamp.malformed"),
+    "trailing byte": (lambda w: good(w) + b"\0", "timestamp.malformed"),
+    "too large": (told(nonce=256**MAX_ANSWER_BYTES), "timestamp.malformed"),
+    "other bytes": (lambda w: w.lying.token(b"another approval", AT), "timestamp.imprint"),
+    "another hash function": (told(algorithm=SHA512), "timestamp.algorithm"),
+    "signed over SHA-1": (
+        lambda w: w.lying.sign(tst_info(MESSAGE, AT), "-md", "sha1"),
+        "timestamp.algorithm",
+    ),
+    "no time": (timed(b"20261320140001Z"), "timestamp.malformed"),
+    "local time": (timed(b"20261120140001"), "timestamp.malformed"),
+    "time with zeros at its end": (timed(b"20261120140001.250Z"), "timestamp.malformed"),
+    "finer than microseconds": (timed(b"20261120140001.1234567Z"), "timestamp.malformed"),
+    "hardly accurate": (told(accuracy=timedelta(hours=1, seconds=1)), "timestamp.malformed"),
+    "accurate to ages": (told(accuracy=timedelta(days=10**8)), "timestamp.malformed"),
+    "nine certificates": (crowded, "timestamp.malformed"),
+    "unreadable names": (changed(b"lying-tsa", b"\xff" * 9), "timestamp.authority"),
+    "two signatures": (two_signers, "timestamp.malformed"),
+    "no signature": (by_nobody, "timestamp.malformed"),
+    "without certificates": (
+        lambda w: w.lying.sign(tst_info(MESSAGE, AT), "-nocerts"),
+        "timestamp.authority",
+    ),
+    "by another authority of the same name": (lambda w: w.other.token(MESSAGE, AT), "timestamp.authority"),
+    "a path that is too long": (roundabout, "timestamp.authority"),
+    "certificate expired by then": (by("old", until=AT - timedelta(seconds=1)), "timestamp.expired"),
+    "certificate not valid yet": (by("young", since=AT + timedelta(seconds=1)), "timestamp.expired"),
+    "certificate for anything": (by("plain", timestamps=False), "timestamp.purpose"),
+    "purpose not critical": (by("meek", critical=False), "timestamp.purpose"),
+    "certificate for more than timestamps": (
+        by("busy", also=[ExtendedKeyUsageOID.CODE_SIGNING]),
+        "timestamp.purpose",
+    ),
+    "another time": (changed(b"20261120140001.25Z", b"20251120140001.25Z"), "timestamp.signature"),
+    "issued by what is no authority": (
+        lambda w: w.lying.sign(
+            tst_info(MESSAGE, AT),
+            "-certfile",
+            w.lying.signer.pem,
+            signer=certify(w.folder, "leaf", w.lying.signer),
+        ),
+        "timestamp.signature",
+    ),
+}  # fmt: skip
+
+
+@pytest.mark.slow
+@for_each_row("case", BAD)
+def test_malformation_is_refused_by_its_own_code(world: Authorities, case: str) -> None:
+    make, refusal = BAD[case]
+    assert proved(world, make(world)) == refusal
+
+
+@pytest.mark.slow
+def test_no_byte_of_a_token_can_be_changed_into_another_time(world: Authorities) -> None:
+    """What nobody signed (versions, the order of certificates) may differ; what it proves may not."""
+    token, randomness = good(world), random.Random(3161)
+    for _ in range(300):
+        other = bytearray(token)
+        other[randomness.randrange(len(token))] = randomness.randrange(256)
+        found = proved(world, bytes(other))
+        assert found == AT or isinstance(found, str)
+
+
+def test_a_negative_serial_number_is_refused_without_a_librarys_warning(world: Authorities) -> None:
+    number = world.lying.signer.certificate.serial_number
+    serial = number.to_bytes(number.bit_length() // 8 + 1)
+    with warnings.catch_warnings(record=True) as said:
+        warnings.simplefilter("always")
+        assert proved(world, good(world).replace(serial, b"\x80" + serial[1:])) == "timestamp.malformed"
+    assert not said
+
+
+def test_an_answer_to_another_question_is_refused(world: Authorities) -> None:
+    answer = told(nonce=NONCE)(world)
+    assert proved(world, answer, NONCE) == AT
+    assert proved(world, answer, NONCE + 1) == proved(world, good(world), NONCE) == "timestamp.nonce"
+
+
+def test_an_authority_that_refuses_is_heard(world: Authorities) -> None:
+    question = write_question(MESSAGE, NONCE).replace(
+        bytes.fromhex("0402010500"), bytes.fromhex("0402030500")
+    )
+    with pytest.raises(UserFacingError, match="has refused"):
+        open_answer(world.real.answer(question), MESSAGE, world.real.root.certificate)
+
+
+def test_an_authority_is_pinned_by_its_root_alone(world: Authorities) -> None:
+    pem, file = world.lying.root.pem.read_text(), world.folder / "pinned.pem"
+    assert load_root(str(world.lying.root.pem)) == world.lying.root.certificate
+    for text in ("", "no certificate", world.lying.signer.pem.read_text(), pem + pem):
+        file.write_text(text)
+        with pytest.raises(UserFacingError, match="not one root certificate"):
+            load_root(str(file))
+
+
+@for_each_row("size", [0, 1, 127, 128, 255, 256, 65535, 65536])
+def test_element_of_any_size_is_read_as_it_was_written(size: int) -> None:
+    element = der.DerElement(der.OCTET_STRING, b"x" * size)
+    assert der.read_der_elements(der.encode_der(*element)) == [element]
+    assert der.read_der_element(der.encode_der(*element), der.OCTET_STRING) == element.content
+
+
+@for_each_row(
+    "data",
+    [
+        b"\x04",
+        b"\x04\x01",
+        b"\x04\x80\x00\x00",
+        b"\x04\x81\x01x",
+        b"\x04\x82\x00\x80" + b"x" * 128,
+        b"\x04\x85\x01\x00\x00\x00\x00",
+        b"\x04\x84\x01",
+        b"\x1f\x01\x00",
+        b"\x04\x00\x04\x00",
+        b"\x02\x01\x00",
+        b"",
+    ],
+)
+def test_other_than_one_element_in_der_is_refused(data: bytes) -> None:
+    with pytest.raises(ValueError, match="expected"):
+        der.read_der_element(data, der.OCTET_STRING)

@@ -1,0 +1,118 @@
+# SPDX-License-Identifier: Apache-2.0
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from quorumseal.errors import ProofError, QuorumsealError
+from quorumseal.frozen import replace
+from quorumseal.proofs.log.merkle import Frontier, leaf_hash
+from quorumseal.proofs.log.signed_note import Checkpoint, sign_checkpoint
+from quorumseal.rules.attachments import Attachment
+from quorumseal.wire.transfer_files import (
+    FIRST_LINE,
+    CosignedCheckpoint,
+    Item,
+    SignedItem,
+    SplitViewProof,
+    check_fork_proof,
+    is_parcel,
+    read_parcel,
+    write_parcel,
+)
+from quorumseal.wire.transport import LogPage
+from tests.harness.documents import sign
+from tests.harness.in_memory_org import ROOT, founding
+from tests.harness.keys import secret
+
+
+def leaves(entries: str) -> tuple[bytes, ...]:
+    return tuple(leaf_hash(each.encode()) for each in entries)
+
+
+def proof_of(smaller: str, larger: str, by: str = "log") -> SplitViewProof:
+    """Each letter is an entry."""
+    one, other, past = (
+        Frontier().extend(leaves(each))[0] for each in (smaller, larger, larger[: len(smaller)])
+    )
+    return SplitViewProof(
+        smaller=sign_checkpoint(Checkpoint("log", one.size, one.root()), secret(by)),
+        larger=sign_checkpoint(Checkpoint("log", other.size, other.root()), secret("log")),
+        frontier=past.nodes,
+        leaves=leaves(larger[len(smaller) :]),
+    )
+
+
+ITEMS: list[Item] = [
+    LogPage(
+        origin="log", start=1, entries=(b"\xff", b""), frontier=leaves("a"), checkpoint=b"c", is_last=True
+    ),
+    Attachment(data=b"\n"),
+    founding(),
+    SignedItem(envelope=sign(ROOT, "alice")),
+    SignedItem(envelope=sign(ROOT, "alice"), is_enrolment=True),
+    CosignedCheckpoint(note=b"note"),
+    proof_of("abc", "abxde"),
+]
+
+
+def test_every_item_is_read_back_and_no_beginning_passes_for_the_file(tmp_path: Path) -> None:
+    file = tmp_path / "parcel"
+    write_parcel(str(file), ITEMS)
+    assert is_parcel(str(file))
+    assert list(read_parcel(str(file))) == ITEMS
+    whole = file.read_bytes()
+    ends = [index + 1 for index, byte in enumerate(whole[:-1]) if byte == ord("\n")]
+    for damaged in (*(whole[:end] for end in (0, *ends, ends[2] - 5, len(whole) - 1)), whole + b"\n"):
+        file.write_bytes(damaged)
+        with pytest.raises(QuorumsealError, match=r"damaged or cut short|was not written by"):
+            list(read_parcel(str(file)))
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        b"[]",
+        b'{"item":"gift"}',
+        b'{"item":"attachment","data":"!"}',
+        b'{"item":"attachment","data":"","x":1}',
+    ],
+)
+def test_a_line_that_is_no_item_refuses_the_parcel(tmp_path: Path, line: bytes) -> None:
+    (tmp_path / "parcel").write_bytes(FIRST_LINE + line + b'\n{"item":"end"}\n')
+    with pytest.raises(QuorumsealError, match="damaged"):
+        list(read_parcel(str(tmp_path / "parcel")))
+
+
+def test_a_failure_while_writing_leaves_the_old_parcel(tmp_path: Path) -> None:
+    def failing() -> Iterator[Item]:
+        yield ITEMS[0]
+        raise OSError(28, "No space left on device")
+
+    write_parcel(str(tmp_path / "parcel"), ITEMS)
+    with pytest.raises(QuorumsealError, match="No space"):
+        write_parcel(str(tmp_path / "parcel"), failing())
+    assert [list(read_parcel(str(each))) for each in tmp_path.iterdir()] == [ITEMS]
+
+
+@pytest.mark.parametrize(("smaller", "larger"), [("abc", "abx"), ("abc", "abxde"), ("x", "abcde")])
+def test_two_histories_are_proved(smaller: str, larger: str) -> None:
+    proved = check_fork_proof(proof_of(smaller, larger), "log", [secret("log").public])
+    assert [each.size for each in proved] == [len(smaller), len(larger)]
+
+
+@pytest.mark.parametrize(
+    "proof",
+    [
+        proof_of("abc", "abc"),
+        proof_of("abc", "abcde"),
+        proof_of("", "abc"),
+        proof_of("abc", "abx", by="thief"),
+        replace(proof_of("abc", "abcde"), frontier=proof_of("abc", "abxde").frontier),
+        replace(proof_of("abc", "abcde"), frontier=()),
+        replace(proof_of("ab", "abcd"), frontier=proof_of("abcd", "abcd").frontier, leaves=()),
+    ],
+)
+def test_no_honest_log_can_be_accused(proof: SplitViewProof) -> None:
+    with pytest.raises(ProofError):
+        check_fork_proof(proof, "log", [secret("log").public])
