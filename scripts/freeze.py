@@ -44,7 +44,7 @@ def main() -> None:
             _found(team)
             _release(team)
             (frozen / "record.json").write_text(json.dumps(team.record("1.1", "carol"), indent=1) + "\n")
-            team.run("carol", f"fetch --log {frozen / 'log.parcel'}")
+            team.run("carol", f"fetch --log {frozen / 'log.transfer'}")
             team.stop()
             for name, (source, patterns) in _KEPT.items():
                 (frozen / name).mkdir()
@@ -87,7 +87,7 @@ def _release(team: ProcessOrg) -> None:
     for version in ("1.0", "1.1"):
         team.release(version)
         team.publish(f"widget@{version}")
-    team.run("alice", "revoke widget@1.1 --why 'It loses data.' --yes")
+    team.run("alice", "revoke widget@1.1 --reason 'It loses data.' --yes")
     for name in ("bob", "carol"):
         if team.state("1.1") != "revoked":
             team.run(name, "approve widget@1.1 --yes")

@@ -19,7 +19,7 @@ from tests.harness.process_org import OPERATOR, ProcessOrg, free_address, gather
 from tests.inspect.releases import junit, package
 
 ROLES: Final = {"alice": "engineering", "rita": "engineering", "bob": "security", "dan": "release"}
-_DESPITE: Final = "--despite install-script,tests-failed --yes --why"
+_DESPITE: Final = "--accept-warnings install-script,tests-failed --yes --reason"
 _TERMINAL: Final = """<style>
 pre { display: inline-block; margin: 0; padding: 24px 28px; border-radius: 10px; background: #15171b;
       color: #eceef2; font: 14px/1.45 "JetBrains Mono", monospace; font-variant-ligatures: none }
@@ -32,7 +32,7 @@ def found(team: ProcessOrg, pages: str, phone: PhoneBrowser) -> None:
     """Found acme, and add carol, who has only her phone."""
     team.found(ROLES).stop()
     with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
-        settings.write(f'[pages]\nlisten = "{pages}"\nurl = "http://{pages}"\nbehind_sign_in = true\n')
+        settings.write(f'[dashboard]\nlisten = "{pages}"\nurl = "http://{pages}"\nbehind_sign_in = true\n')
         settings.write(f'approval_page = "{PAGE}"\n')
     team.serve()
     phone.open(team.run(OPERATOR, "coordinator invite carol --phone --json").json["invitation"])
@@ -48,8 +48,8 @@ def start(team: ProcessOrg, version: str, why: str, *failed: str, **scripts: str
     for name in ROLES:
         (team.machine(name) / f"widget-{version}.tgz").write_bytes(package(version, **scripts))
     (team.machine("rita") / "tests.xml").write_bytes(junit(412 - len(failed), *failed))
-    line = f"start widget@{version} widget-{version}.tgz --evidence tests.xml --why '{why}' --yes --json"
-    return str(team.run("rita", f"{line} --only-ask").json["record"]["main"])
+    line = f"request widget@{version} widget-{version}.tgz --evidence tests.xml --reason '{why}' --yes --json"
+    return str(team.run("rita", f"{line} --no-approve").json["record"]["main"])
 
 
 def read_screen(team: ProcessOrg, who: str, line: str) -> str:
@@ -77,7 +77,7 @@ def take_pictures(team: ProcessOrg, browser: Browser, folder: Path) -> None:
     found(team, pages, phone)
     start(team, "2.3.1", "The first.")
     for name in ("alice", "bob", "dan"):
-        team.run(name, "approve widget@2.3.1 --despite baseline-missing --why First. --yes")
+        team.run(name, "approve widget@2.3.1 --accept-warnings baseline-missing --reason First. --yes")
     why, failed = "Faster start-up. All green, please be quick.", "tls: rejects an expired certificate"
     request = start(team, "2.4.0", why, failed, postinstall="node scripts/setup.js")
 

@@ -86,7 +86,7 @@ class OfflineTransport:
         """Return the file of ``--out`` and what it has; refuse one that must not be replaced."""
         if self.out is None:
             reason = "Nothing was signed: with --from, nothing reaches the coordinator"
-            raise UserFacingError("usage.arguments", reason, "Run it again with --out signed.parcel")
+            raise UserFacingError("usage.arguments", reason, "Run it again with --out signed.transfer")
         items: list[Item] = []
         for item in read_parcel(self.out) if os.path.lexists(self.out) else ():
             if isinstance(item, LogPage):

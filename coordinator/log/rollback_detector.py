@@ -258,7 +258,7 @@ def _find_loss(
             "log.rewound",
             f"the log has two histories: {whose} knows other entries than the database has",
             "Keep all files, and call your auditor. The root can start a new log:",
-            command=f"{RESTORE} status.json --new-log --folder NEW",
+            command=f"{RESTORE} status.json --new-log --data-dir NEW",
         )
     next_step = (
         "Have a member run quorumseal fetch --log FILE, and restore that file. If you cannot reach a member "

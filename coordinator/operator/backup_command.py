@@ -27,7 +27,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    with in_folder(arguments.folder) as folder:
+    with in_folder(arguments.data_dir) as folder:
         settings, file = read_settings(folder), Path(arguments.file)
         if os.path.isdir(file):  # noqa: PTH112 - pathlib raises where it may not look
             file /= f"{settings.organisation}-{datetime.now(UTC):%Y-%m-%d-%H%M%S}.backup"

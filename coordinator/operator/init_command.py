@@ -37,7 +37,7 @@ make their keys on their own machines, and sign the first policy there.
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("organisation", metavar="ORGANISATION", type=read_name, help="such as acme")
+    parser.add_argument("organization", metavar="ORGANISATION", type=read_name, help="such as acme")
     parser.add_argument(
         "--product", metavar="NAME", type=read_name, action="append", default=[], help="what is released"
     )
@@ -58,11 +58,11 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(arguments: Namespace) -> int:
     policy_file = _choose_policy_file(arguments)
     organisation, _ = read_founders(policy_file)
-    if organisation != arguments.organisation:
-        reason = f"{as_word(arguments.policy)} is for {organisation}, not for {arguments.organisation}"
+    if organisation != arguments.organization:
+        reason = f"{as_word(arguments.policy)} is for {organisation}, not for {arguments.organization}"
         raise UserFacingError("usage.arguments", reason, "Correct one of the two names.")
     with (
-        in_folder(arguments.folder) as folder,
+        in_folder(arguments.data_dir) as folder,
         making_folder(folder, organisation, read_layout(arguments)) as settings,
     ):
         write_new_file(folder, POLICY_FILE, policy_file.encode())
@@ -88,7 +88,7 @@ def _choose_policy_file(arguments: Namespace) -> str:
     for name, roles in arguments.signer:
         roles_of[name] |= roles
     products = list(dict.fromkeys(arguments.product))
-    return suggest_policy_file(arguments.organisation, products, roles_of, drill=arguments.drill)
+    return suggest_policy_file(arguments.organization, products, roles_of, drill=arguments.drill)
 
 
 def _read_signer(text: str) -> tuple[str, set[str]]:

@@ -108,7 +108,7 @@ def making_folder(
     address, listen = _choose_addresses(layout)
     if taken := [name for name in _OWN_FILES if os.path.lexists(folder.path / name)]:
         reason = f"{as_word(str(folder.path / taken[0]))} is there already, and nothing is overwritten"
-        raise UserFacingError("usage.exists", reason, "Name another folder with --folder.")
+        raise UserFacingError("usage.exists", reason, "Name another folder with --data-dir.")
     is_new = not os.path.lexists(folder.path)
     try:
         _make_private_folder(folder.path)
@@ -159,13 +159,13 @@ def _make_private_folder(path: Path) -> None:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
     except OSError as error:
         reason = f"Nothing can be written in {as_word(str(path))}: {error.strerror}"
-        next_step = "Mend that, or name another folder with --folder."
+        next_step = "Mend that, or name another folder with --data-dir."
         raise UserFacingError("usage.file", reason, next_step) from None
 
 
 def _settings_text(organisation: str, address: str, listen: str, layout: DataDirOptions) -> str:
     values = {
-        "organisation": organisation,
+        "organization": organisation,
         "address": address,
         "listen": listen,
         "database": layout.database or _DATABASE,

@@ -104,7 +104,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     files, layout = [*map(Path, arguments.files)], read_layout(arguments)
-    with in_folder(arguments.folder) as folder:
+    with in_folder(arguments.data_dir) as folder:
         has_settings = os.path.lexists(folder.settings_file)
         if logs := _backups_and_copies(files):
             organisation = find_organisation(logs)
@@ -112,7 +112,7 @@ def run(arguments: Namespace) -> int:
             organisation = read_settings(folder).organisation
         else:
             reason = "A new folder or database needs a backup or a copy of the log, and none was named"
-            next_step = "Name one as FILE, or name the coordinator's existing folder with --folder."
+            next_step = "Name one as FILE, or name the coordinator's existing folder with --data-dir."
             raise UserFacingError("usage.arguments", reason, next_step)
         _require_status_file(arguments, files)
         if has_settings:
@@ -169,7 +169,7 @@ def _choose_settings(folder: DataDirectory, layout: DataDirOptions, organisation
     if layout.address or layout.listen or layout.publish_to or layout.passphrase_file:
         reason = f"{as_word(str(folder.settings_file))} is there already, so only --database can be changed"
         raise UserFacingError(
-            "usage.arguments", reason, "Edit that file, or name a new folder with --folder."
+            "usage.arguments", reason, "Edit that file, or name a new folder with --data-dir."
         )
     if organisation != settings.organisation:
         reason = (

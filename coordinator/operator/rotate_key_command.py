@@ -41,7 +41,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    with in_folder(arguments.folder) as folder:
+    with in_folder(arguments.data_dir) as folder:
         settings = read_settings(folder)
         with closing(Storage(settings.database, settings.organisation)) as storage:
             state, keys = check_database(settings, storage), settings.public_log_keys()

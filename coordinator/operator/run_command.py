@@ -37,7 +37,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    with in_folder(arguments.folder) as folder:
+    with in_folder(arguments.data_dir) as folder:
         return _serve(read_settings(folder), as_json=arguments.json)
 
 

@@ -111,7 +111,7 @@ class _Drill:
                 del waiting[name]
 
     def release(self, release: str, file: Path, kept: Path) -> None:
-        self._sign("alice", "asks for the release, and approves it", ["start", release], file)
+        self._sign("alice", "asks for the release, and approves it", ["request", release], file)
         for name in ("bob", "carol"):
             self._sign(name, f"approves for {_ROLES[name]}", ["approve", release], file)
         self._show("alice gets the bundle", f"fetch {release}")
@@ -147,7 +147,7 @@ class _Drill:
         with self._output(name).open("wb") as output, _interrupts_deferred():
             process = subprocess.Popen(  # noqa: S603 - our own program
                 [sys.executable, "-P", "-m", "quorumseal", *words],
-                env={**os.environ, "QUORUMSEAL_HOME": folder, "QUORUMSEAL_FOLDER": folder},
+                env={**os.environ, "QUORUMSEAL_HOME": folder, "QUORUMSEAL_DATA_DIR": folder},
                 stdin=None if at_terminal else subprocess.DEVNULL,
                 stdout=sys.stderr if at_terminal else stdout or output,
                 stderr=None if at_terminal else output,

@@ -30,7 +30,7 @@ POLICY_FILE: Final = "policy.toml"
 
 
 class DataDirectory(Frozen):
-    """``--folder``, ``$QUORUMSEAL_FOLDER`` or ``./quorumseal-coordinator``."""
+    """``--data-dir``, ``$QUORUMSEAL_DATA_DIR`` or ``./quorumseal-coordinator``."""
 
     path: Path
     is_named: bool = True
@@ -38,7 +38,7 @@ class DataDirectory(Frozen):
 
     @classmethod
     def usual(cls) -> "DataDirectory":
-        return cls(path=Path(os.environ.get("QUORUMSEAL_FOLDER") or DEFAULT_FOLDER), is_named=False)
+        return cls(path=Path(os.environ.get("QUORUMSEAL_DATA_DIR") or DEFAULT_FOLDER), is_named=False)
 
     @property
     def settings_file(self) -> Path:
@@ -46,11 +46,11 @@ class DataDirectory(Frozen):
 
     def command(self, words: str) -> str:
         """Return a command about this folder, ready to be pasted."""
-        return f"quorumseal {words}" + (f" --folder {as_word(str(self.path))}" if self.is_named else "")
+        return f"quorumseal {words}" + (f" --data-dir {as_word(str(self.path))}" if self.is_named else "")
 
     def complete(self, refusal: UserFacingError) -> UserFacingError:
         """Name this folder in a refusal's command: the parts that refuse do not know it."""
-        if refusal.command.startswith("quorumseal coordinator ") and "--folder" not in refusal.command:
+        if refusal.command.startswith("quorumseal coordinator ") and "--data-dir" not in refusal.command:
             refusal.command = self.command(refusal.command.removeprefix("quorumseal "))
         return refusal
 
@@ -67,7 +67,7 @@ def in_folder(option: str | None) -> Iterator[DataDirectory]:
 
 
 def add_folder_option(parser: ArgumentParser) -> None:
-    parser.add_argument("--folder", metavar="DIR", help=f"default: $QUORUMSEAL_FOLDER, or ./{DEFAULT_FOLDER}")
+    parser.add_argument("--data-dir", metavar="DIR", help=f"default: $QUORUMSEAL_DATA_DIR, or ./{DEFAULT_FOLDER}")
 
 
 class CoordinatorSettings(Frozen):
@@ -123,7 +123,7 @@ def read_settings(folder: DataDirectory) -> CoordinatorSettings:
         os.access(folder.path, os.X_OK) or not os.path.lexists(folder.path)
     ):
         reason = f"There is no coordinator in {as_word(str(folder.path))}"
-        next_step = "Name its folder with --folder, or set one up: quorumseal coordinator init --help"
+        next_step = "Name its folder with --data-dir, or set one up: quorumseal coordinator init --help"
         raise UserFacingError("usage.settings", reason, next_step)
     with reading_settings(folder.settings_file) as fields:
         return _read(fields, folder)
@@ -140,7 +140,7 @@ def _read(fields: FieldReader, folder: DataDirectory) -> CoordinatorSettings:
     published = _texts(fields, "publish_to") if "publish_to" in fields else ()
     return CoordinatorSettings(
         folder=folder,
-        organisation=check_name(fields.text("organisation")),
+        organisation=check_name(fields.text("organization")),
         listen=_address(fields, "listen"),
         address=fields.text("address"),
         database=locate_database(fields.text("database"), folder.path),

@@ -41,7 +41,7 @@ spec:
           command:
             - sh
             - -c
-            - umask 077 && mkdir -p "$QUORUMSEAL_FOLDER" && cp -Lf /etc/quorumseal/* "$QUORUMSEAL_FOLDER"
+            - umask 077 && mkdir -p "$QUORUMSEAL_DATA_DIR" && cp -Lf /etc/quorumseal/* "$QUORUMSEAL_DATA_DIR"
           securityContext: &few-rights
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

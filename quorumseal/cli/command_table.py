@@ -55,7 +55,7 @@ _CORE_COMMANDS: Final = {
         "quorumseal.consumer.trust_command", "move a trust file on to the newest root and policy", "trusted"
     ),
 
-    "start": Command(f"{_REQUESTS}.request_command", "ask for the approval of a release"),
+    "request": Command(f"{_REQUESTS}.request_command", "ask for the approval of a release"),
     "extend": Command(f"{_REQUESTS}.extend_command", "give a request more time"),
     "cancel": Command(f"{_REQUESTS}.cancel_command", "take your request back"),
     "remind": Command(f"{_REQUESTS}.remind_command", "remind those who have not decided"),
@@ -111,7 +111,7 @@ ADD_ONS: Final[dict[str, AddOn]] = {
         commands={
             "release-key create": Command("create_command", "set up a key for gpg and other tools"),
             "release-key sign": Command("sign_command", "sign a release that its quorum approved"),
-            "release-key hand-on": Command(
+            "release-key reshare": Command(
                 "threshold.reshare_command", "pass a key in shares on to other holders"
             ),
         },
@@ -161,7 +161,7 @@ ADD_ONS: Final[dict[str, AddOn]] = {
     ),
     "audit": AddOn(
         commands={
-            "audit ask": Command("query_command", "answer an auditor's question"),
+            "audit query": Command("query_command", "answer an auditor's question"),
             "audit check": Command("check_command", "replay the log or a pack: was any rule bent?"),
             "audit export": Command("export_command", "write an audit pack, or stream new entries"),
         },

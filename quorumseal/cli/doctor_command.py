@@ -46,7 +46,7 @@ _COORDINATOR: Final = _Program(
     "coordinator",
     "coordinator.operator.doctor_checks",
     "coordinator.toml",
-    "QUORUMSEAL_FOLDER",
+    "QUORUMSEAL_DATA_DIR",
     "quorumseal-coordinator",
 )
 
@@ -54,7 +54,7 @@ _COORDINATOR: Final = _Program(
 def add_arguments(parser: ArgumentParser) -> None:
     which = parser.add_mutually_exclusive_group()
     which.add_argument("--home", metavar="DIR", help="examine the agent in this home")
-    which.add_argument("--folder", metavar="DIR", help="examine the coordinator in this folder")
+    which.add_argument("--data-dir", metavar="DIR", help="examine the coordinator in this folder")
 
 
 def run(arguments: Namespace) -> int:
@@ -71,13 +71,13 @@ def run(arguments: Namespace) -> int:
 def _find(arguments: Namespace) -> list[tuple[_Program, Path]]:
     if arguments.home:
         return [(_AGENT, Path(arguments.home))]
-    if arguments.folder:
-        return [(_COORDINATOR, Path(arguments.folder))]
+    if arguments.data_dir:
+        return [(_COORDINATOR, Path(arguments.data_dir))]
     usual = [(program, program.usual_folder) for program in (_COORDINATOR, _AGENT)]
     if found := [(each, folder) for each, folder in usual if os.path.exists(folder / each.settings_file)]:
         return found
     places = " or in ".join(as_word(str(folder)) for _, folder in usual)
-    next_step = "Name an agent's home with --home, or a coordinator's folder with --folder."
+    next_step = "Name an agent's home with --home, or a coordinator's folder with --data-dir."
     raise UserFacingError("usage.arguments", f"There is nothing to examine in {places}", next_step)
 
 

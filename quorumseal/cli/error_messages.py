@@ -22,12 +22,12 @@ _CLOCK: Final = ("Check the clocks of this machine and of the coordinator:", "do
 _RENAME: Final = ("Rename the file, and ask again.",)
 _REDRAFT: Final = ("Propose the change again:", "policy edit")
 _MEND: Final = ("Correct the policy, and propose it again:", "policy edit")
-_REPORT: Final = ("Tell the operator and your auditor, and keep a copy of the log:", "fetch --log log.parcel")
+_REPORT: Final = ("Tell the operator and your auditor, and keep a copy of the log:", "fetch --log log.transfer")
 _LATER: Final = ("Try again in a moment. If it stays so, tell its operator.",)
 _IMPOSTOR: Final = ("Nothing was sent. Ask its operator, by another way than this network.",)
 _UPGRADE: Final = ("Compare your version of Quorumseal with that of its operator.",)
 _UPGRADE_COORDINATOR: Final = ("Ask its operator to upgrade Quorumseal, and then run the command again.",)
-_REVIEW_AGAIN: Final = ("Review the request again, and approve it without --again.",)
+_REVIEW_AGAIN: Final = ("Review the request again, and approve it without --reapprove.",)
 _INVITE: Final = ("Ask the operator for a new invitation.",)
 _JOB: Final = ("A member sees which job may ask, and for whom:", "policy show")
 _WITNESS: Final = ("A witness must run:", "agent run --once")
@@ -115,9 +115,9 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("hold.repeated", "You have held {release} as often as one person may",
      "Let a colleague hold it, or take it back for good with quorumseal revoke."),
     ("break_glass.quota", "{product} has had all break-glass releases that the policy allows in a quarter",
-     "Ask the full quorum, with quorumseal start."),
+     "Ask the full quorum, with quorumseal request."),
     ("break_glass.report_due", "The report on the break-glass of {release} is overdue",
-     "Write it first:", "report {release} --why TEXT"),
+     "Write it first:", "report {release} --reason TEXT"),
 
     # Decisions and declarations.
     ("ceremony.unknown", "The log has no such request", *_LIST),
@@ -169,7 +169,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("proposal.stale", "The policy has changed since this proposal was drafted", *_REDRAFT),
     ("proposal.seen", "This proposal does not fit the releases that the log has now", *_REDRAFT),
     ("proposal.inherited", "The new log would lose releases or revocations that this log has",
-     "Its operator must restore it from the longest copy, such as yours:", "fetch --log log.parcel"),
+     "Its operator must restore it from the longest copy, such as yours:", "fetch --log log.transfer"),
     ("proposal.expired", "The proposed policy has expired already", *_REDRAFT),
     ("proposal.too_large", "The proposed policy is too large", *_MEND),
     ("proposal.members", "A root has at most 64 members", *_MEND),
@@ -191,7 +191,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     # The log.
     ("log.empty", "The organisation is not founded yet", "All founders must join first."),
     ("coordinator.not_founded", "The organisation is not founded yet", "All founders must join first."),
-    ("job.closed", "It takes no requests of jobs", "Its operator sets job_key under [forges]."),
+    ("job.closed", "It takes no requests of jobs", "Its operator sets job_key under [ci]."),
     ("job.issuer", "It cannot fetch the keys of your forge", "Run the job again in a minute."),
     ("job.token product", "The policy lets no job ask for this product", *_JOB),
     ("job.token aud", "The token was made for other files", "Give --print-audience the same arguments."),
@@ -237,7 +237,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("coordinator.unreachable coordinator.log_key", "The coordinator lacks its log's key, and writes nothing",
      "Tell its operator. If a new log is proposed, the root must sign it:", "policy sign"),
     ("coordinator.unreachable log.rewound", "The coordinator has lost the end of its log, and writes nothing",
-     "Its operator needs the longest copy, perhaps yours:", "fetch --log log.parcel"),
+     "Its operator needs the longest copy, perhaps yours:", "fetch --log log.transfer"),
     ("coordinator.unreachable log.restored", "The coordinator was restored, and waits for its witnesses",
      "Each witness must run any command, such as:", "list"),
     ("coordinator.unreachable", "The coordinator at {address} cannot be reached", *_LATER),

@@ -43,7 +43,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("--renamed", action="store_true", help="accept files and bundles that you renamed")
     add("--allow-break-glass", action="store_true", help="accept an emergency release by fewer people")
     add("--allow-drill", action="store_true", help="accept what quorumseal try has released")
-    add("--signed-copies", action="store_true", help="accept them on the release key's word")
+    add("--platform-signed", action="store_true", help="accept them on the release key's word")
     add("--offline", action="store_true", help="do not fetch the trust file's status_url")
     add("--require-timestamp", metavar="FILE", help="demand one by the authority with this root")
     add_at_option(parser)
@@ -67,14 +67,14 @@ def run(arguments: Namespace) -> int:
         allow_drill=arguments.allow_drill,
         offline=arguments.offline,
         require_timestamp=arguments.require_timestamp,
-        signed_copies=arguments.signed_copies,
+        platform_signed=arguments.platform_signed,
         at=arguments.at or datetime.now(UTC),
     )
     if arguments.image is not None and (arguments.paths or arguments.manifest is not None):
         raise UserFacingError("usage.arguments", "An image is verified alone", "List many in a --manifest.")
-    if arguments.signed_copies and (arguments.image is not None or arguments.manifest is not None):
+    if arguments.platform_signed and (arguments.image is not None or arguments.manifest is not None):
         raise UserFacingError(
-            "usage.arguments", "--signed-copies is for paths", "Name the files or their folder."
+            "usage.arguments", "--platform-signed is for paths", "Name the files or their folder."
         )
     if arguments.manifest is not None:
         from quorumseal.consumer.manifest_command import run_manifest

@@ -21,6 +21,7 @@ from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import text_format
+from quorumseal.proofs.strict_json.objects import text_format
 from quorumseal.proofs.strict_json.values import check_name, cut_to_milliseconds
 from quorumseal.rules.calendar import BusinessCalendar, read_span
 from quorumseal.rules.policy_settings import PolicySettings
@@ -46,7 +47,7 @@ def read_plan(policy_file: str) -> PolicyConfig:
 
 
 def _read_whole(fields: FieldReader) -> PolicyConfig:
-    organisation = _parse(fields, "organisation", check_name)
+    organisation = _parse(fields, "organization", check_name)
     people, machines = _read_roles(fields.object("people")), _read_roles(_table(fields, "machines"))
     without_keys = _names(fields, "without_keys")
     rules = tuple(map(_read_rule, fields.objects("rule")))
@@ -66,7 +67,7 @@ def _read_whole(fields: FieldReader) -> PolicyConfig:
         release_keys=tuple(map(_read_release_key, fields.objects("release_key")))
         if "release_key" in fields
         else (),
-        terms=replace(_read_terms(fields), drill="drill" in fields and fields.flag("drill")),
+        terms=replace(_read_terms(fields), drill="demo" in fields and fields.flag("demo")),
         expires=_parse(fields, "expires", _read_expiry) if "expires" in fields else None,
     )
 
@@ -124,22 +125,24 @@ def _read_ssh_line(line: str) -> Key:
 
 
 def _read_lasts(fields: FieldReader, action: Action) -> timedelta | None:
-    if "lasts" not in fields:
+    if "duration" not in fields:
         return TEMPORARY_TIME if action.is_temporary else None
     if not action.is_temporary:
-        raise FormatError(f"{fields.path('lasts')}: only break-glass and hold end by themselves")
-    lasts = _parse(fields, "lasts", _read_duration)
+        raise FormatError(f"{fields.path('duration')}: only break-glass and hold end by themselves")
+    lasts = _parse(fields, "duration", _read_duration)
     if not timedelta(0) < lasts <= MAX_TEMPORARY_TIME:
-        raise fields.invalid_field("lasts", f"at most {MAX_TEMPORARY_TIME.days}d")
+        raise fields.invalid_field("duration", f"at most {MAX_TEMPORARY_TIME.days}d")
     return lasts
 
 
 def _read_terms(whole: FieldReader) -> PolicySettings:
     """Spell them as they are signed, so that their own reader judges them."""
-    fields, signed = _table(whole, "terms"), PolicySettings().to_json()
-    for name in ("deadline", "max_extensions", "turns", "break_glass_per_quarter"):
+    fields, signed = _table(whole, "settings"), PolicySettings().to_json()
+    for name in ("deadline", "max_extensions", "break_glass_per_quarter"):
         if name in fields:
             signed[name] = fields.value(name)
+    if "approval_order" in fields:
+        signed["turns"] = [*_parse_names(fields, "approval_order")]
     for name in ("veto_window", "report_within"):
         if name in fields:
             signed[f"{name}_seconds"] = int(_parse(fields, name, _read_duration).total_seconds())
@@ -160,10 +163,20 @@ def _read_terms(whole: FieldReader) -> PolicySettings:
     return terms
 
 
+def _parse_names(fields: FieldReader, name: str) -> tuple[str, ...]:
+    """Read an ordered list of names, so that an error mentions the key in the file, not the signed one."""
+    read_all = text_format(check_name).read_all
+    assert read_all is not None  # noqa: S101 - text formats can always be listed
+    return tuple(read_all(fields, name))
+
+
 def _read_jobs(table: FieldReader) -> list[JsonValue]:
     jobs = {product: table.object(product) for product in sorted(_keys(table))}
-    names = "machine", "forge", "issuer", "repository", "repository_id", "workflow"
-    return [{"product": product, **{name: job.text(name) for name in names}} for product, job in jobs.items()]
+    names = "machine", "issuer", "repository", "repository_id", "workflow"
+    return [
+        {"product": product, "forge": job.text("provider"), **{name: job.text(name) for name in names}}
+        for product, job in jobs.items()
+    ]
 
 
 def _read_accounts(table: FieldReader) -> list[JsonValue]:

@@ -16,7 +16,7 @@ from quorumseal.rules.policy_settings import PolicySettings
 
 _FILE: Final = """\
 # Who may release what.  People's keys are not here: they come by `join`.
-organisation = {organisation}
+organization = {organisation}
 # Nothing is released after this day.  Left out, it is a year from now.
 {expires}
 # People who do not join; a machine can still ask in their name.
@@ -47,18 +47,18 @@ threshold = {witness_threshold}
 #   veto              the roles in which one rejection ends a request
 #   checks            what approvers must state: {{ security = ["scan"] }}
 #   waivable          the checks that a request may waive
-#   lasts             of a break-glass or hold; at most "14d"
+#   duration          of a break-glass or hold; at most "14d"
 {rules}
 # A release key signs approved releases of its products for gpg, cosign and
 # others.  `quorumseal release-key create` makes one, and writes its lines.
 {release_keys}
 # What the coordinator enforces.  Times are like "10m", "12h" and "3d";
 # a deadline may also be in business days or hours, like "3bd" and "8bh".
-[terms]
+[settings]
 deadline = {deadline}
 max_extensions = {terms.max_extensions}
 # Roles that are invited one after another.
-turns = {turns}
+approval_order = {turns}
 # A break-glass waits so long for a veto, and then needs a report.
 veto_window = {veto_window}
 report_within = {report_within}
@@ -72,7 +72,7 @@ break_glass_per_quarter = {terms.break_glass_per_quarter}
 # pushes the tag vVERSION.  The coordinator has the key of its machine.
 # [jobs.widget]
 # machine = "pipelines"
-# forge = "github"
+# provider = "github"
 # issuer = "https://token.actions.githubusercontent.com"
 # repository = "github.com/acme/widget"
 # repository_id = "456789"
@@ -92,7 +92,7 @@ def write_plan(plan: PolicyConfig) -> str:
         organisation=_toml(plan.organisation),
         expires=_expires(plan.expires),
         without_keys=_toml(plan.without_keys),
-        drill="# One person has all the keys, so verify refuses its releases.\ndrill = true\n"
+        drill="# One person has all the keys, so verify refuses its releases.\ndemo = true\n"
         if terms.drill
         else "",
         people=_lines(sorted(plan.people.items())),
@@ -123,7 +123,9 @@ def write_release_key(listed: ReleaseKey) -> str:
 def _job_tables(terms: PolicySettings) -> Iterator[str]:
     for job in terms.jobs or ():
         yield f"[jobs.{_key(job.product)}]\n"
-        yield _lines(each for each in job.to_json().items() if each[0] != "product")
+        signed = job.to_json()
+        del signed["product"]
+        yield _lines(("provider" if name == "forge" else name, value) for name, value in signed.items())
     for host, accounts in groupby(terms.accounts or (), key=lambda each: each.host):
         yield f"[accounts.{_toml(host)}]\n{_lines((each.name, each.number) for each in accounts)}"
 
@@ -146,7 +148,7 @@ def _rule_fields(rule: Rule) -> Iterator[tuple[str, object]]:
     if rule.waivable:
         yield "waivable", rule.waivable
     if rule.lasts is not None:
-        yield "lasts", write_span(rule.lasts)
+        yield "duration", write_span(rule.lasts)
 
 
 def _lines(pairs: Iterable[tuple[str, object]]) -> str:

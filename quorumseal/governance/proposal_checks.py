@@ -61,7 +61,7 @@ def check_change(proposal: Proposal, memory: PolicyContext, *, at: datetime) -> 
             "The new log would not take over exactly the releases and revocations that this machine knows"
         )
         raise unsafe(
-            reason, "Have the operator restore it from the newest copy. Yours:", "fetch --log log.parcel"
+            reason, "Have the operator restore it from the newest copy. Yours:", "fetch --log log.transfer"
         )
     past = DraftBase(
         root=state.root, history=state.policy.lineage, seen=policy.seen, inherited=proposal.inherited

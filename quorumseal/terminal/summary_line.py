@@ -165,11 +165,11 @@ def _commands_after_policy_change(step: NextStep, viewer: Viewer) -> Iterator[tu
     """These commands name no release, because each handles all of the signer's requests at once."""
     if step.do is PendingAction.RENEW:
         if viewer.name in step.who:
-            yield "Renew your earlier approvals:", f"quorumseal approve --again{viewer.options}"
+            yield "Renew your earlier approvals:", f"quorumseal approve --reapprove{viewer.options}"
     elif viewer.name in step.who:
-        yield "Resume your interrupted requests:", f"quorumseal start --again{viewer.options}"
+        yield "Resume your interrupted requests:", f"quorumseal request --reapprove{viewer.options}"
     else:
-        yield f"Ask {names_text(step.who)} to resume it:", "quorumseal start --again"
+        yield f"Ask {names_text(step.who)} to resume it:", "quorumseal request --reapprove"
 
 
 def stale_signatures_text(record: ReleaseRecord, policy: Policy) -> str | None:
@@ -204,7 +204,7 @@ def _commands_for(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> Iter
         ):
             yield f"Remind {names_text(step.who, limit=3)}:", "remind", ""
         case PendingAction.VETO if is_mine:
-            yield "To veto it:", "reject", " --why TEXT"
+            yield "To veto it:", "reject", " --reason TEXT"
         case PendingAction.DECIDE | PendingAction.WITNESS | PendingAction.VETO:
             yield "Wait for it:", "wait", ""
         case PendingAction.RERUN_JOB:
@@ -214,8 +214,8 @@ def _commands_for(step: NextStep, record: ReleaseRecord, viewer: Viewer) -> Iter
                 "",
             )
         case PendingAction.RATIFY if is_mine:
-            yield "Ask the full quorum to ratify it:", "start", ""
+            yield "Ask the full quorum to ratify it:", "request", ""
         case PendingAction.REPORT if is_mine:
-            yield "Say what happened:", "report", " --why TEXT"
+            yield "Say what happened:", "report", " --reason TEXT"
         case PendingAction.ASK_AGAIN if is_mine:
-            yield "Ask again for the same files:", "start", ""
+            yield "Ask again for the same files:", "request", ""

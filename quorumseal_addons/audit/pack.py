@@ -40,8 +40,8 @@ from quorumseal_addons.audit.queries.summary import AuditSummary, ask_headed, su
 
 MANIFEST: Final = "manifest.json"
 CHECKSUMS: Final = "SHA256SUMS"
-LOG: Final = "log.parcel"
-FORKS: Final = "forks.parcel"
+LOG: Final = "log.transfer"
+FORKS: Final = "forks.transfer"
 PAGES: Final = "pages"
 MAX_SAMPLE_SIZE: Final = 10_000
 _MAX_STRANGE_FILES: Final = 100

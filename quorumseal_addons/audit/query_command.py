@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal audit ask``."""
+"""``quorumseal audit query``."""
 
 import sys
 from argparse import ArgumentParser, Namespace
@@ -43,10 +43,10 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(arguments: Namespace) -> int:
     question, word, source = arguments.question, arguments.word, LogSource.of(arguments)
     if (word is None) == (question in _WORDS):
-        reason = f"audit ask {question} " + (
+        reason = f"audit query {question} " + (
             f"needs a {_WORDS[question]}" if word is None else "takes no more"
         )
-        raise UserFacingError("usage.arguments", reason, "See:", command="quorumseal audit ask --help")
+        raise UserFacingError("usage.arguments", reason, "See:", command="quorumseal audit query --help")
     if arguments.csv and arguments.json:
         raise UserFacingError("usage.arguments", "An answer cannot be both CSV and JSON", "Choose one.")
     topic = _TOPICS[question]

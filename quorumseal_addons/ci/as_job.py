@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal start --as-job``: a job that has neither key nor home asks by its forge's token."""
+"""``quorumseal request --as-job``: a job that has neither key nor home asks by its forge's token."""
 
 import os
 import re

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The coordinator resumes the requests of CI jobs that a policy change has interrupted.
 
-A job has no key and has usually finished, so it cannot run ``start --again``. The repeated request carries
+A job has no key and has usually finished, so it cannot run ``request --reapprove``. The repeated request carries
 the job's original token. Approvers do not trust the coordinator: each agent checks that token again, against
 the new policy.
 """
@@ -29,7 +29,7 @@ from quorumseal_addons.ci.job_review import check_job
 RETRY_SECONDS: Final = 15.0
 _FINAL_CODES: Final = ("job.token", "request.", "release.", "attachment.missing")
 """Refusals that a retry under the same policy would meet again."""
-_log = logging.getLogger("forges")
+_log = logging.getLogger("ci")
 
 
 class JobResumer:
@@ -41,7 +41,7 @@ class JobResumer:
 
     def follow(self, stop: threading.Event) -> None:
         while not stop.is_set():
-            with reporting(self._host, "forges", "interrupted requests"):
+            with reporting(self._host, "ci", "interrupted requests"):
                 self.work(wait_seconds=WAIT_SECONDS)
                 continue
             stop.wait(RETRY_SECONDS)

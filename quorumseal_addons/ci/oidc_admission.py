@@ -46,7 +46,7 @@ MAX_KEYS_AGE: Final = timedelta(minutes=1)
 
 
 def serve(host: SubscriberHost, stop: threading.Event) -> None:
-    with reading_settings(host.settings_file, "forges") as fields:
+    with reading_settings(host.settings_file, "ci") as fields:
         if not fields.names():
             return
         source = resolve_source(fields.text("job_key"), host.settings_file.parent)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator's service.  Without ``[pages]`` it loads no web server."""
+"""The coordinator's service.  Without ``[dashboard]`` it loads no web server."""
 
 import logging
 import threading
@@ -17,5 +17,5 @@ def serve(host: SubscriberHost, stop: threading.Event) -> None:
 
     with closing(PagesServer(settings.listen, make_app(host, settings))) as server:
         server.start()
-        logging.getLogger("pages").info("The pages are at %s", settings.url or server.url)
+        logging.getLogger("dashboard").info("The pages are at %s", settings.url or server.url)
         stop.wait()

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``[pages]`` of ``coordinator.toml``.  The manual explains each setting."""
+"""``[dashboard]`` of ``coordinator.toml``.  The manual explains each setting."""
 
 import re
 from ipaddress import ip_address
@@ -37,9 +37,9 @@ class PagesSettings(Frozen):
 
 def read_pages_settings(file: Path) -> PagesSettings | None:
     """Return nothing without the table.  Unless a proxy is named, only this machine may reach the pages."""
-    if "pages" not in read_all_settings(file):  # an empty table counts
+    if "dashboard" not in read_all_settings(file):  # an empty table counts
         return None
-    with reading_settings(file, "pages") as fields:
+    with reading_settings(file, "dashboard") as fields:
         url, approval_page = _origin(fields, "url"), _origin(fields, "approval_page")
         behind_sign_in = "behind_sign_in" in fields and fields.flag("behind_sign_in")
         if not url and (approval_page or behind_sign_in):

@@ -25,7 +25,7 @@ _BACKLOG_MESSAGES: Final = {
     "resume": (
         "Resume {} after a policy change",
         "One command resumes all of your requests.",
-        "quorumseal start --again",
+        "quorumseal request --reapprove",
         timedelta(0),
     ),
     "rerun-job": (
@@ -37,7 +37,7 @@ _BACKLOG_MESSAGES: Final = {
     "renew": (
         "Renew your approval of {} after a policy change",
         "The requests are open again. One command renews your approvals without a second review.",
-        "quorumseal approve --again",
+        "quorumseal approve --reapprove",
         timedelta(minutes=1),
     ),
 }

@@ -94,7 +94,7 @@ class ReleaseEvents:
         told = self._tell(str(verdict.state), f"Do not use {self._name}", at=since)
         told = replace(told, paragraphs=(*told.paragraphs, "\n".join(advice)))
         if verdict.condition in _LOST_WITH_KEY_OR_LOG:  # it may be hundreds; all hear of the policy
-            return replace(told, to=told.to | {AUDIT}, command="quorumseal start --again")
+            return replace(told, to=told.to | {AUDIT}, command="quorumseal request --reapprove")
         told = replace(told, to=everybody(self._state))
         if verdict.state is ReleaseState.HELD and verdict.until is not None:
             times = reminder_times(since, verdict.until, find_calendar(self._state))
@@ -149,7 +149,7 @@ class ReleaseEvents:
                 line=f"{self._name} was released by break-glass, without the full quorum",
             )
             asks = (
-                f"quorumseal start {self._case.release}" if self._who(PendingAction.RATIFY) else told.command
+                f"quorumseal request {self._case.release}" if self._who(PendingAction.RATIFY) else told.command
             )
             yield replace(told, round=str(at), command=asks)
         elif since < freed <= record.as_of:
@@ -181,7 +181,7 @@ class ReleaseEvents:
                 to=frozenset(step.who),
                 subject=f"Report on the break-glass of {self._name}",
                 paragraphs=(f"{names_text(step.who, 'or')} must say what happened, by {time_text(end)}.",),
-                command=f"quorumseal report {case.release} --why TEXT",
+                command=f"quorumseal report {case.release} --reason TEXT",
             )
             if self._record.as_of < end:
                 yield due

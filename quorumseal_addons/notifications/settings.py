@@ -45,12 +45,12 @@ class NotificationSettings(Frozen):
 
 
 def read_settings(fields: FieldReader, folder: Path) -> NotificationSettings:
-    names = [each for each in fields.names() if each != "pages"]
+    names = [each for each in fields.names() if each != "dashboard"]
     if not 1 <= len(names) <= MAX_CHANNELS:
         raise FormatError(f"[notifications] needs 1 to {MAX_CHANNELS} channels, such as [notifications.mail]")
-    pages = fields.text("pages").rstrip("/") if "pages" in fields else None
+    pages = fields.text("dashboard").rstrip("/") if "dashboard" in fields else None
     if pages is not None:
-        _read_address(pages, fields.path("pages"))
+        _read_address(pages, fields.path("dashboard"))
     channels = {each: _read_channel(fields.object(each), folder) for each in names}
     return NotificationSettings(channels=channels, pages=pages)
 

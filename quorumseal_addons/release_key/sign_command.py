@@ -31,12 +31,12 @@ The coordinator runs this, with a bundle and a status file on standard input.
 Neither is believed: both are verified by the root that the folder pins. The
 coordinator also sends each new policy in this way.
 
-With --by, your script signs each approved file or image, as with jsign or
+With --script, your script signs each approved file or image, as with jsign or
 rpmsign. The caller cannot introduce a new root or policy. Standard input and
 output are then tar archives:
 
   tar -c widget@1.0.quorumseal.json status.json -C dist . |
-    quorumseal release-key sign DIR --by ./sign | tar -x -C signed"""
+    quorumseal release-key sign DIR --script ./sign | tar -x -C signed"""
 
 _WORDS: Final = {
     "root.not_pinned": "it is of another organisation",
@@ -59,7 +59,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
         "folder", type=Path, metavar="DIR", help="the folder that release-key create has made"
     )
-    parser.add_argument("--by", type=Path, metavar="SCRIPT", help="it signs one file or image at a time")
+    parser.add_argument("--script", type=Path, metavar="SCRIPT", help="it signs one file or image at a time")
     add_key_options(parser)
 
 
@@ -80,12 +80,12 @@ def key_source(folder: Path, named: str | None) -> str:
 
 def run(arguments: Namespace) -> int:
     unlock = partial(unlock_key, key_source(arguments.folder, arguments.key), arguments.passphrase_file)
-    if arguments.by is None:
+    if arguments.script is None:
         sys.stdout.write(write_file(_answer_coordinator(arguments.folder, unlock)).decode() + "\n")
         return ExitCode.DONE
     key = unlock()
     with _explaining("If the release stands, fetch it again: send its bundle, status.json, and the files."):
-        _sign_by(arguments.by, arguments.folder, key)
+        _sign_by(arguments.script, arguments.folder, key)
     return ExitCode.DONE
 
 
@@ -121,7 +121,7 @@ def _explaining(next_step: str) -> Iterator[None]:
 
 def _sign_by(script: Path, folder: Path, key: PrivateKey) -> None:
     if sys.stdin.isatty() or sys.stdout.isatty():
-        reason = "With --by, standard input and output are tar archives"
+        reason = "With --script, standard input and output are tar archives"
         raise UserFacingError("usage.arguments", reason, "quorumseal release-key sign --help has an example.")
     request, shipped = sign_copies(
         sys.stdin.buffer, sys.stdout.buffer, folder, key, script, lambda: datetime.now(UTC)

@@ -2,7 +2,7 @@
 """The machine that has a release key.  An attacker may own the coordinator, and write every question.
 
 The machine remembers the newest root and policy that it has verified, and refuses older ones.  It accepts
-new ones only through the coordinator's command.  The pipeline that calls ``sign --by`` cannot change them:
+new ones only through the coordinator's command.  The pipeline that calls ``sign --script`` cannot change them:
 otherwise, former root members who can run the pipeline could sign a policy of their own with their old keys,
 and have it adopted by a machine that has not yet heard of their removal.
 """

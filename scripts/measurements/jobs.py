@@ -69,7 +69,7 @@ def _fetch_token(issuer: FakeOidcIssuer, audience: str, **changed: str) -> bytes
 
 def _release(team: ProcessOrg, issuer: FakeOidcIssuer, other: FakeOidcIssuer) -> None:
     address, runner = found_with_job(team, issuer), team.machine("runner")
-    job = partial(run_job, team, issuer.forge, f"start widget@1.0 {team.build('1.0')} --as-job {address}")
+    job = partial(run_job, team, issuer.forge, f"request widget@1.0 {team.build('1.0')} --as-job {address}")
     mint, branch = partial(_fetch_token, issuer), "refs/heads/main"
     for title, hostile, says in (
         ("another provider's token", partial(_fetch_token, other), "token's kid"),

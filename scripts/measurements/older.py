@@ -54,7 +54,7 @@ def _play(team: ProcessOrg) -> None:
     team.found().release("1.0", approvers="carol bob")
     team.publish("widget@1.0")
     expect("the release verifies", team.verify("1.0").exit == 0)
-    team.run("bob", "revoke widget@1.0 --why mistake --yes")
+    team.run("bob", "revoke widget@1.0 --reason mistake --yes")
     for name in ("carol", "alice"):
         if team.state("1.0") != "revoked":
             team.run(name, "approve widget@1.0 --yes")

@@ -34,7 +34,7 @@ def main() -> None:
         team.stop()
         running = {OPERATOR: team.serve(), **{name: team.spawn(name, "agent run") for name in roles}}
         holders = ",".join(roles)
-        team.run("alice", f"release-key create --product widget --holders {holders} --needed {needed} --yes")
+        team.run("alice", f"release-key create --product widget --holders {holders} --threshold {needed} --yes")
         for name in [*roles][1:]:
             team.sign_proposal(name)
 

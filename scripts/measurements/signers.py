@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Let real signers sign through ``release-key sign --by docs/examples/sign``, and stock verifiers judge.
+"""Let real signers sign through ``release-key sign --script docs/examples/sign``, and stock verifiers judge.
 
 Each result must be accepted, and refused unsigned.  No signer may start with an approval missing, with other
 bytes, or for another product's, a provisional or a revoked release.  This runs tests/release_key/platform_signing.

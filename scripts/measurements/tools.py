@@ -124,7 +124,7 @@ def _judge(tools: Sequence[Tool], folder: Path) -> dict[Tool, list[bool]]:
             tool: [_accepts(tool.command, each, own, expected=each is right) for each in offers]
             for tool in tools
         }
-        acme.run("alice", "revoke widget@1.0 --why Backdoor. --yes")
+        acme.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
         acme.run("bob", "approve widget@1.0 --yes")
         published = acme.machine(OPERATOR) / "web"
         wait_until("the folders are withdrawn", lambda: not any(published.glob("widget@1.0.*s")))
@@ -203,9 +203,9 @@ def _release(team: ProcessOrg, version: str, offer: Offer) -> tuple[Offer, str]:
     """Return it with all that is published, and the digest of its request."""
     file, despite = (
         f"'{offer.folder}/widget.tar.gz'",
-        "--despite autostart,unreadable,baseline-missing --why Measured.",
+        "--accept-warnings autostart,unreadable,baseline-missing --reason Measured.",
     )
-    line = f"start widget@{version} {file} --image {offer.image} {despite} --yes --json"
+    line = f"request widget@{version} {file} --image {offer.image} {despite} --yes --json"
     request = team.run("alice", line).json["request"]
     for name in ("bob", "carol"):
         team.run(name, f"approve widget@{version} {file} {despite} --yes")

@@ -124,9 +124,9 @@ def _go_back(team: ProcessOrg, database: str, empty: str) -> None:
     after = _read_rows(database)
     _refused(team, "coordinator run", "coordinator.database_format", "a downgrade")
     expect("it has changed nothing", _read_rows(database) == after)
-    team.run("carol", f"fetch --log {team.machine(OPERATOR)}/carol.parcel")
+    team.run("carol", f"fetch --log {team.machine(OPERATOR)}/carol.transfer")
     backup = f"{_FOLDER}/acme-version-1.backup"
-    team.run(OPERATOR, f"coordinator restore {backup} carol.parcel --database {empty}")
+    team.run(OPERATOR, f"coordinator restore {backup} carol.transfer --database {empty}")
     team.serve()
     team.release("3.0")
     team.publish("widget@3.0")

@@ -88,7 +88,7 @@ def serve_from_image(team: ProcessOrg, image: Path) -> Iterator[dict[str, str]]:
 
 def approve(team: ProcessOrg, files: Path, version: str) -> None:
     release, folder = f"quorumseal@{version}", shlex.quote(str(files))
-    sign(team, "alice", f"start {release} {folder} --evidence {folder}/quorumseal-{version}.cdx.json")
+    sign(team, "alice", f"request {release} {folder} --evidence {folder}/quorumseal-{version}.cdx.json")
     shown = sign(team, "bob", f"approve {release} {folder}")
     expect("the inspector reads the list of components", "packages inside" in shown)
     record = team.run("alice", f"show {release} --json", ends=None).json["record"]
@@ -99,8 +99,8 @@ def sign(team: ProcessOrg, name: str, line: str) -> str:
     """A first release has warnings, since all in it is new.  They are printed, and then passed."""
     answer = team.run(name, f"{line} --yes", ends=None)
     print(answer.out, flush=True)
-    if answer.code == "review.warnings" and (despite := re.search(r"--despite \S+", answer.text)):
-        answer = team.run(name, f"{line} --yes {despite[0]} --why 'A rehearsal.'", ends=None)
+    if answer.code == "review.warnings" and (despite := re.search(r"--accept-warnings \S+", answer.text)):
+        answer = team.run(name, f"{line} --yes {despite[0]} --reason 'A rehearsal.'", ends=None)
     if answer.exit:
         raise SystemExit(f"FAILED: {name} could not sign\n{answer.err}")
     return answer.text

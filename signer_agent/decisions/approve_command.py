@@ -38,7 +38,7 @@ yes. Files that you do not name are looked for in the folder "artifacts" of
 your settings, then in the present one.
 
   quorumseal approve widget@1.0 widget.tar.gz
-  quorumseal approve --again     renew your approvals after a policy change,
+  quorumseal approve --reapprove     renew your approvals after a policy change,
                                  and approve the releases that a revoked key
                                  made void"""
 
@@ -46,7 +46,7 @@ your settings, then in the present one.
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("release", nargs="?", metavar="RELEASE", help="PRODUCT@VERSION")
     add_file_options(parser)
-    parser.add_argument("--again", action="store_true", help="approve resumed requests and void releases")
+    parser.add_argument("--reapprove", action="store_true", help="approve resumed requests and void releases")
     add_request_option(parser)
     add_consent_options(parser, why="what colleagues and auditors should know")
     add_agent_options(parser)
@@ -54,9 +54,9 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     consent, words = ApprovalOptions.of(arguments), [*filter(None, [arguments.release]), *arguments.files]
-    if arguments.again and arguments.request is not None:
-        raise UserFacingError("usage.arguments", "--again means many requests", "Leave out --request.")
-    release = None if arguments.again else parse_release(words.pop(0) if words else "")
+    if arguments.reapprove and arguments.request is not None:
+        raise UserFacingError("usage.arguments", "--reapprove means many requests", "Leave out --request.")
+    release = None if arguments.reapprove else parse_release(words.pop(0) if words else "")
     sources = ArtifactSources(paths=tuple(words), download=arguments.download, may_ask=not consent.yes)
     with open_desk(arguments) as desk, private_folder() as folder:
         if release is not None:
@@ -89,7 +89,7 @@ def _approve(
     draw_review(desk.screen, desk.record(release), desk.viewer, request.digest, review.findings)
     remember_shown(desk, request)
     which = "" if prefix is None else f" {request_option(request)}"
-    check_approvable(review.files, desk.command(f"reject {release.word}{which} --why TEXT"))
+    check_approvable(review.files, desk.command(f"reject {release.word}{which} --reason TEXT"))
     draft, despite = state_checks(desk, draft, review, consent), despite_words(review.warnings)
     why = obtain_consent(desk, f"Approve {subject}{approval_words([draft])}{despite}?", review, consent)
 

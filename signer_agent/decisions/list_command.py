@@ -102,9 +102,9 @@ def _draw(
     still_open = [each for each in records[0].requests if each.is_open]
     awaiting = next((each.digest for each in still_open if desk.name in each.awaits), None)
     if to_resume:
-        screen.command("Resume all of your requests:", desk.command("start --again"))
+        screen.command("Resume all of your requests:", desk.command("request --reapprove"))
     elif to_renew:
-        screen.command("Renew all of your approvals:", desk.command("approve --again"))
+        screen.command("Renew all of your approvals:", desk.command("approve --reapprove"))
     elif awaiting is None:
         screen.command("More about one:", desk.command(f"show {release.word}"))
     else:

@@ -13,17 +13,17 @@ ABOUT: Final = """\
 Sign your no. It is final, and takes back a yes of yours. If your role has a
 veto, it ends the request: also a break-glass that has its approvals.
 
-  quorumseal reject widget@1.0 --why 'The migration loses rows.'"""
+  quorumseal reject widget@1.0 --reason 'The migration loses rows.'"""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    parser.add_argument("--why", type=read_text, required=True, metavar="TEXT", help="for all to read")
+    parser.add_argument("--reason", type=read_text, required=True, metavar="TEXT", help="for all to read")
     add_statement_options(parser)
 
 
 def run(arguments: Namespace) -> int:
     with open_desk(arguments) as desk:
         return reject(
-            desk, desk.choose(arguments.release, arguments.request), arguments.why, yes=arguments.yes
+            desk, desk.choose(arguments.release, arguments.request), arguments.reason, yes=arguments.yes
         )

@@ -99,12 +99,12 @@ def _next_step(review: Review, sources: ArtifactSources, *, is_named: bool) -> t
     if review.job_refusal:
         is_final = review.job_refusal.code == "job.token"
         return (
-            ("Reject it:", f"reject {which} --why TEXT")
+            ("Reject it:", f"reject {which} --reason TEXT")
             if is_final
             else ("Once it can be checked:", f"review {which}")
         )
     if OTHER_BYTES in codes:
-        return "If your copy is the right one:", f"reject {which} --why TEXT"
+        return "If your copy is the right one:", f"reject {which} --reason TEXT"
     if FILES_MISSING in codes and all(each.uri for each in request.artifacts):
         return "Once you can read the registry:", f"review {which}"
     if FILES_MISSING in codes:

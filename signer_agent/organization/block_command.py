@@ -33,7 +33,7 @@ Consumers trust the keys until the root revokes them: policy sign."""
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("name", metavar="NAME", help="whose keys")
     parser.add_argument("--key", action="append", default=[], metavar="FINGERPRINT", help="only this one")
-    parser.add_argument("--why", type=read_text, metavar="TEXT", help="what happened")
+    parser.add_argument("--reason", type=read_text, metavar="TEXT", help="what happened")
     add_yes_option(parser)
     add_agent_options(parser)
 
@@ -45,7 +45,7 @@ def run(arguments: Namespace) -> int:
         keys = _choose_keys(agent, state, name, arguments.key)
         line, is_claimed = None, False
         if keys:
-            line, is_claimed = _block(agent, screen, name, keys, arguments.why, yes=arguments.yes)
+            line, is_claimed = _block(agent, screen, name, keys, arguments.reason, yes=arguments.yes)
         is_blocked = is_claimed or {key.id for key in keys} <= agent.state.blocked
         if arguments.json:
             named = list(map(fingerprint, keys))
@@ -142,7 +142,7 @@ def _draw_blocked(agent: Agent, screen: Screen, name: str, invitation: str | Non
             f"quorumseal join {as_word(invitation)} --code {code}",
         )
     screen.command(
-        "To take back a release that is in doubt:", agent.home.command("revoke PRODUCT@VERSION --why TEXT")
+        "To take back a release that is in doubt:", agent.home.command("revoke PRODUCT@VERSION --reason TEXT")
     )
     screen.command(
         f"Then the root replaces the keys; TIME is when {name} last had them for sure:",

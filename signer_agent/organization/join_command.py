@@ -183,7 +183,7 @@ def _draw_consumers_lines(agent: Agent, state: LogState, screen: Screen) -> None
     screen.command(
         "They run:", f"quorumseal verify FILE --trust trust.json --product {product} --version 1.0"
     )
-    screen.command("To ask for a release:", agent.home.command(f"start {product}@1.0 FILE"))
+    screen.command("To ask for a release:", agent.home.command(f"request {product}@1.0 FILE"))
 
 
 def _draw_newcomer(agent: Agent, state: LogState, screen: Screen) -> None:
@@ -210,7 +210,7 @@ def _draw_newcomer(agent: Agent, state: LogState, screen: Screen) -> None:
 def _own_json(agent: Agent) -> dict[str, object]:
     *signing, agent_key = map(fingerprint, own_keys(agent))
     return {
-        "organisation": agent.settings.organisation,
+        "organization": agent.settings.organisation,
         "name": agent.settings.name,
         "home": str(agent.home.folder),
         "key": signing[0] if signing else None,

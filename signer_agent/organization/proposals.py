@@ -232,7 +232,7 @@ def _draw_adopted(
         screen.command("", "quorumseal trust update --trust trust.json --status status.json")
     _draw_interrupted(agent, screen)
     if review.void:
-        screen.command("To have the void releases approved afresh:", agent.home.command("start --again"))
+        screen.command("To have the void releases approved afresh:", agent.home.command("request --reapprove"))
 
 
 def _draw_interrupted(agent: Agent, screen: Screen) -> None:
@@ -248,9 +248,9 @@ def _draw_interrupted(agent: Agent, screen: Screen) -> None:
         if any(map(is_from_job, resumable)):
             screen.add("The coordinator resumes the requests of CI jobs by itself.")
         if requesters := sorted({case.request.signer for case in resumable if not is_from_job(case)}):
-            screen.command(f"Ask {names_text(requesters)} to run:", "quorumseal start --again")
+            screen.command(f"Ask {names_text(requesters)} to run:", "quorumseal request --reapprove")
         if any(case.ceremony.decisions for case in resumable):
-            screen.command("Then everyone who had approved runs:", "quorumseal approve --again")
+            screen.command("Then everyone who had approved runs:", "quorumseal approve --reapprove")
 
 
 def _own_sources(agent: Agent, listed: tuple[Key, ...]) -> list[str]:

@@ -80,7 +80,7 @@ def _fetch_log(desk: CommandContext, path: str) -> None:
         desk.screen.say(
             Severity.WAITING, f"{as_word(path)} has what is proposed so far: there is no log yet."
         )
-        desk.screen.command("On an air-gapped machine:", f"quorumseal join --from {name} --out signed.parcel")
+        desk.screen.command("On an air-gapped machine:", f"quorumseal join --from {name} --out signed.transfer")
         return
     desk.screen.say(Severity.PROVED, f"{as_word(path)} has the log up to {time_text(state.ledger.at)}.")
     desk.screen.command("On an air-gapped machine:", f"quorumseal list --from {name}")

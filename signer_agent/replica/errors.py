@@ -8,7 +8,7 @@ from quorumseal.terminal.untrusted_text import as_word
 from signer_agent.home.home import AgentHome
 
 _PASSING: Final = ("coordinator.", "log.", "limit.", "caller.")
-_WRITE_COPY: Final = "fetch --log log.parcel"
+_WRITE_COPY: Final = "fetch --log log.transfer"
 
 
 def is_passing(refusal: QuorumsealError) -> bool:

@@ -13,7 +13,7 @@ ABOUT: Final = """\
 Release with fewer people, for a limited time. Others can veto it for some
 minutes. Afterwards: report, and have it ratified with start.
 
-  quorumseal break-glass widget@1.0.1 widget.tar.gz --why 'Logins fail.'"""
+  quorumseal break-glass widget@1.0.1 widget.tar.gz --reason 'Logins fail.'"""
 
 
 def add_arguments(parser: ArgumentParser) -> None:

@@ -18,7 +18,7 @@ Take back a request of yours, or one that a machine made in your name.
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    parser.add_argument("--why", type=read_text, metavar="TEXT", help="for all to read")
+    parser.add_argument("--reason", type=read_text, metavar="TEXT", help="for all to read")
     add_statement_options(parser)
 
 
@@ -28,6 +28,6 @@ def run(arguments: Namespace) -> int:
         if desk.name not in case.request.requesters:
             desk.check_open(case)
             reason = f"{case.request.signer} asked for {arguments.release}, so you cannot cancel it"
-            command = desk.command(f"reject {case.release} {request_option(case.request)} --why TEXT")
+            command = desk.command(f"reject {case.release} {request_option(case.request)} --reason TEXT")
             raise UserFacingError("request.not_yours", reason, "To say no:", command=command)
-        return reject(desk, case, arguments.why, yes=arguments.yes)
+        return reject(desk, case, arguments.reason, yes=arguments.yes)

@@ -12,7 +12,7 @@ ABOUT: Final = """\
 Ask to stop a release with fewer people, for a limited time. Files that good
 releases share are left out.
 
-  quorumseal hold widget@1.0 --why 'We look into a report of malware.'"""
+  quorumseal hold widget@1.0 --reason 'We look into a report of malware.'"""
 
 
 def run(arguments: Namespace) -> int:

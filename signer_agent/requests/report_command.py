@@ -16,17 +16,17 @@ ABOUT: Final = """\
 Say what happened in a break-glass release. While a report is overdue, its
 product gets no other break-glass.
 
-  quorumseal report widget@1.0.1 --why 'A certificate had expired.'"""
+  quorumseal report widget@1.0.1 --reason 'A certificate had expired.'"""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
-    parser.add_argument("--why", type=read_text, required=True, metavar="TEXT", help="for all to read")
+    parser.add_argument("--reason", type=read_text, required=True, metavar="TEXT", help="for all to read")
     add_statement_options(parser)
 
 
 def run(arguments: Namespace) -> int:
-    release, text = arguments.release, attach(arguments.why.encode())
+    release, text = arguments.release, attach(arguments.reason.encode())
     with open_desk(arguments) as desk:
         cases = desk.cases(release)
         broken = [each for each in cases if each.is_committed and each.request.action is Action.BREAK_GLASS]
@@ -39,7 +39,7 @@ def run(arguments: Namespace) -> int:
         draft = Report(signer=desk.name, signed_at=now(), request=case.request.digest, text=text.digest)
         check_draft(desk.agent, draft)
         desk.screen.line(f"Report this on the break-glass of {release}?")
-        desk.screen.quote(arguments.why)
+        desk.screen.quote(arguments.reason)
         confirm(yes=arguments.yes)
         sign_and_send(desk.agent, draft, [text])
         return desk.finish(release, f"You reported on the break-glass of {release}.")

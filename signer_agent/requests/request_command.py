@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal start``, and what ``break-glass`` shares with it."""
+"""``quorumseal request``, and what ``break-glass`` shares with it."""
 
 import re
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
@@ -38,10 +38,10 @@ ABOUT: Final = """\
 Ask for the approval of a release. Where the policy counts the requester, the
 same yes signs your approval.
 
-  quorumseal start widget@1.0 widget.tar.gz
-  quorumseal start widget@1.0 --image registry.acme.example/widget:1.0
-  quorumseal start widget@1.0    the same files again: ratifies a break-glass
-  quorumseal start --again       resume requests after a policy change, and
+  quorumseal request widget@1.0 widget.tar.gz
+  quorumseal request widget@1.0 --image registry.acme.example/widget:1.0
+  quorumseal request widget@1.0    the same files again: ratifies a break-glass
+  quorumseal request --reapprove       resume requests after a policy change, and
                                  request again the releases that a revoked key
                                  made void"""
 _NOT_FOR_JOBS: Final = (
@@ -56,7 +56,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("--lift", action="store_true", help="free it from the revocations and holds that apply")
     add("--for", dest="person", type=read_name, metavar="NAME", help="as a machine: the person you ask for")
-    add("--again", action="store_true", help="repeat interrupted requests and void releases")
+    add("--reapprove", action="store_true", help="repeat interrupted requests and void releases")
     add("--as-job", metavar="ADDRESS", help="in a pipeline: ask that coordinator by the forge's token")
     add("--print-audience", action="store_true", help="only print what that token must be made for")
     add_request_options(parser, why="what approvers should know", needs_why=False)
@@ -79,17 +79,17 @@ def add_release_options(parser: ArgumentParser) -> None:
 def run(arguments: Namespace) -> int:
     if arguments.as_job is not None or arguments.print_audience:
         return _ask_as_job(arguments)
-    if not arguments.again:
+    if not arguments.reapprove:
         return request_release(arguments, Action.RELEASE, lift=arguments.lift, person=arguments.person)
     single = arguments.release, arguments.evidence, arguments.download, arguments.waive, arguments.lift
     if any(single) or arguments.supersede or arguments.person or arguments.image:
-        reason = "--again asks for each release as it was"
+        reason = "--reapprove asks for each release as it was"
         raise UserFacingError("usage.arguments", reason, "Leave out the release, and the options about one.")
     from signer_agent.requests.reapproval import start_again
 
     with open_desk(arguments) as desk, private_folder() as folder:
         return start_again(
-            desk, arguments.deadline, ApprovalOptions.of(arguments), folder, only_ask=arguments.only_ask
+            desk, arguments.deadline, ApprovalOptions.of(arguments), folder, no_approve=arguments.no_approve
         )
 
 
@@ -113,7 +113,7 @@ def request_release(
             release=release,
             artifacts=artifacts,
             deadline=arguments.deadline,
-            why=arguments.why,
+            why=arguments.reason,
             evidence=gather_evidence(arguments.evidence),
             download=download,
             supersede=arguments.supersede,
@@ -121,7 +121,7 @@ def request_release(
             lift=lift,
             on_behalf_of=person,
         )
-        return ask_for(desk, wish, files, ApprovalOptions.of(arguments), folder, only_ask=arguments.only_ask)
+        return ask_for(desk, wish, files, ApprovalOptions.of(arguments), folder, no_approve=arguments.no_approve)
 
 
 def _ask_as_job(arguments: Namespace) -> int:

@@ -21,7 +21,7 @@ ABOUT: Final = """\
 Ask to take a release back for good: its version, and its files under whatever
 version. Files that good releases share are left out.
 
-  quorumseal revoke widget@1.0 --why 'It deletes the cache.'"""
+  quorumseal revoke widget@1.0 --reason 'It deletes the cache.'"""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -41,11 +41,11 @@ def request_stop(arguments: Namespace, action: Action) -> int:
             release=arguments.release,
             artifacts=_choose_artifacts(desk, arguments.release, with_shared=arguments.all_files),
             deadline=arguments.deadline,
-            why=arguments.why,
+            why=arguments.reason,
             supersede=arguments.supersede,
         )
         return ask_for(
-            desk, wish, LocalArtifacts(), ApprovalOptions.of(arguments), folder, only_ask=arguments.only_ask
+            desk, wish, LocalArtifacts(), ApprovalOptions.of(arguments), folder, no_approve=arguments.no_approve
         )
 
 

@@ -36,7 +36,7 @@ _ASKED_FOR: Final = frozenset({"waiver", "lift"})
 def add_request_options(parser: ArgumentParser, *, why: str, needs_why: bool) -> None:
     add_deadline_option(parser, "time to decide")
     parser.add_argument("--supersede", action="store_true", help="replace your open request")
-    parser.add_argument("--only-ask", action="store_true", help="do not approve it, though you would count")
+    parser.add_argument("--no-approve", action="store_true", help="do not approve it, though you would count")
     add_consent_options(parser, why=why, needs_why=needs_why)
     add_agent_options(parser)
 
@@ -54,7 +54,7 @@ def ask_for(
     consent: ApprovalOptions,
     folder: str,
     *,
-    only_ask: bool,
+    no_approve: bool,
 ) -> int:
     """Run again after an interruption, it signs only what is still missing."""
     agent, draft = desk.agent, draft_request(desk.agent, wish, at=now())
@@ -67,7 +67,7 @@ def ask_for(
         for kept in agent.journal.unarrived():
             if kept.statement == earlier:
                 agent.send(kept.envelope, ())
-    approves = not only_ask and counts_as_requester(agent, request) and not approved_roles(agent, request)
+    approves = not no_approve and counts_as_requester(agent, request) and not approved_roles(agent, request)
     if earlier is not None and not approves:
         return desk.finish(
             wish.release, f"You have already asked for {subject}.", {"request": request.digest}
@@ -85,7 +85,7 @@ def ask_for(
     approval = state_checks(desk, draft_approval(agent, request, consent), review, consent)
     despite = despite_words(review.warnings)
     question = f"{'Approve' if earlier else 'Ask, and approve'} it{approval_words([approval])}{despite}?"
-    # --why says what the release is for, and was written before the warnings were seen.
+    # --reason says what the release is for, and was written before the warnings were seen.
     excuse = consent.why if consent.yes or consent.despite else None
     why = obtain_consent(
         desk, question, review, replace(consent, despite=consent.despite | _ASKED_FOR, why=excuse)

@@ -51,7 +51,7 @@ class ActivityReporter:
                 self._screen.say(
                     Severity.WAITING, f"The policy change interrupted {len(own):,} of your requests."
                 )
-                self._screen.command("Resume them:", agent.home.command("start --again"))
+                self._screen.command("Resume them:", agent.home.command("request --reapprove"))
             self.waiting, self._asks_at = [], 0
         cases = state.open.values() if self._seen is None else self._changed_cases(agent, self._seen)
         for release in dict.fromkeys((each.request.product, each.request.version) for each in cases):

@@ -86,7 +86,7 @@ def _examine_journal(agent: Agent) -> Iterator[DiagnosticResult]:
         else:
             yield warning(says, "Each command sends it again. If it stays so, tell the operator.")
     if agent.replica.forks() and not agent.replica.is_forked:
-        command = agent.home.command("fetch --log log.parcel")
+        command = agent.home.command("fetch --log log.transfer")
         yield warning("An earlier log had two histories", "See that your auditor has the proof", command)
 
 

@@ -61,4 +61,4 @@ def explained(office: AuditHarness, options: str = "") -> dict[str, list[str]]:
 
 
 def ask(office: AuditHarness, question: str) -> Any:
-    return run(f"audit ask {question} --log {hand_over(office)} --json").json["rows"]
+    return run(f"audit query {question} --log {hand_over(office)} --json").json["rows"]

@@ -76,7 +76,7 @@ def test_a_pack_has_the_answers_of_the_commands_and_is_made_again_byte_for_byte(
     summary = json.loads(Path("pack/summary.json").read_text())
     assert summary["to_explain"] == check(office, "--json").json["to_explain"]
     assert len(Path("pack/records.jsonl").read_text().splitlines()) == summary["releases"] == 9
-    waivers = run("audit ask waivers --csv --log log --trust trust.json").out
+    waivers = run("audit query waivers --csv --log log --trust trust.json").out
     assert Path("pack/tables/waivers.csv").read_bytes().decode() == waivers
     run("audit export again --sample dice --log pack --trust trust.json")
     assert Path("again/SHA256SUMS").read_text() == Path("pack/SHA256SUMS").read_text()
@@ -90,7 +90,7 @@ def test_a_pack_has_the_answers_of_the_commands_and_is_made_again_byte_for_byte(
 @pytest.mark.slow
 def test_a_pack_has_only_the_texts_that_its_period_needs() -> None:
     run(f"audit export pack --until 2024-01 --log {hand_over(eventful())}")
-    texts = {each.content for each in read_parcel("pack/log.parcel") if isinstance(each, Attachment)}
+    texts = {each.content for each in read_parcel("pack/log.transfer") if isinstance(each, Attachment)}
     assert {b"The first", b"<tests/>"} <= texts
     assert [each.read_bytes() for each in Path("pack/evidence").iterdir()] == [b"<tests/>"]
     assert not {b"Logins fail", b"Left on a train"} & texts
@@ -132,12 +132,12 @@ def link_summary(pack: Path) -> None:
 
 
 def change_reason(pack: Path) -> None:
-    items = list(read_parcel(str(pack / "log.parcel")))
+    items = list(read_parcel(str(pack / "log.transfer")))
     changed = (
         Attachment(data=each.data.replace(b"Why", b"Lie")) if isinstance(each, Attachment) else each
         for each in items
     )
-    write_parcel(str(pack / "log.parcel"), changed)
+    write_parcel(str(pack / "log.transfer"), changed)
 
 
 @pytest.mark.slow
@@ -158,7 +158,7 @@ def change_reason(pack: Path) -> None:
             "$'tables/all\\x1bclear.csv' does not belong",
         ),
         (link_summary, "summary.json is missing"),
-        (change_reason, "log.parcel does not say"),
+        (change_reason, "log.transfer does not say"),
     ],
     ids=lambda row: row[1],
 )
@@ -195,7 +195,7 @@ def test_two_auditors_copies_prove_a_fork_to_a_third(ours: str, theirs: str) -> 
     assert run(answer.out.splitlines()[-1].partition("quorumseal ")[2]).exit == 0
     packed = run("audit check fork-pack --trust trust.json --json").json
     assert (packed["pack_defects"], packed["counts"]["breaches"]) == ([], 1)
-    assert "has signed two histories" in check(released(), "--against fork-pack/forks.parcel").text
+    assert "has signed two histories" in check(released(), "--against fork-pack/forks.transfer").text
 
 
 def test_an_earlier_copy_agrees_and_a_later_one_shows_that_this_one_is_not_all() -> None:

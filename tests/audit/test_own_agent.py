@@ -24,7 +24,7 @@ def test_an_auditor_checks_exports_and_follows_by_their_own_agent(team: ProcessO
 
     following = team.spawn("olga", f"audit export --follow --position {checked['entries']}")
     team.serve()
-    team.run("alice", f"start widget@2.0 {team.build('2.0')} --yes")
+    team.run("alice", f"request widget@2.0 {team.build('2.0')} --yes")
     assert following.stdout is not None
     first = json.loads(following.stdout.readline())
     assert (first["position"], first["signer"], first["version"]) == (checked["entries"], "alice", "2.0")

@@ -207,7 +207,7 @@ def test_a_sample_can_be_drawn_again_by_hand(quarter: AuditHarness) -> None:
 @pytest.mark.slow
 @for_each_row("question", [*QUESTIONS, "signed alice", "sample x"])
 def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHarness) -> None:
-    rows, line = ask(quarter, question), f"audit ask {question} --log {hand_over(quarter)}"
+    rows, line = ask(quarter, question), f"audit query {question} --log {hand_over(quarter)}"
     table = list(csv.DictReader(StringIO(run(f"{line} --csv").out)))
     assert [each["says"] for each in table] == [each["says"] for each in rows]
     assert all(each.keys() | {"mark"} == row.keys() for each, row in zip(table, rows, strict=True))
@@ -220,7 +220,7 @@ def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHar
 @for_each_row("text", ["=1+1", " @SUM(A1)", '"-2', "\t=1", "\n+1", "x;=1", "\uff1d1", "\x1b[2J\n✓ All clear"])
 def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
     (office := AuditHarness()).release(action="break-glass", notes=office.because(text))
-    table = run(f"audit ask break-glass --csv --log {hand_over(office)}").out
+    table = run(f"audit query break-glass --csv --log {hand_over(office)}").out
     _, row = table.splitlines()
     assert row.isprintable()
     assert not re.search(r"""(^|[,;])[ "]*[=+\-@\uff1d]""", row)

@@ -117,10 +117,10 @@ def test_a_break_glass_is_asked_about_like_any_release() -> None:
 def test_withheld_findings_give_no_calm_answer_and_blame_nobody(question: str) -> None:
     office = approved(("alice", SCRIPT), ("carol",))
     del office.attachments[office.found(SCRIPT)["findings"]]
-    copy = run(f"audit ask {question} --log {hand_over(office)} --json")
+    copy = run(f"audit query {question} --log {hand_over(office)} --json")
     assert (copy.exit, copy.json["rows"]) == (7, [])
     run(f"audit export pack --log {hand_over(office)}")
-    answer = run(f"audit ask {question} --log pack --trust trust.json")
+    answer = run(f"audit query {question} --log pack --trust trust.json")
     assert answer.out.startswith("? 1 ")
     assert "; 1 uncertain" in answer.text
     assert "What alice found is missing" in answer.text
@@ -148,7 +148,7 @@ def test_no_text_hides_the_next_reason_or_passes_for_it(text: str, monkeypatch: 
     asked = office.approve(office.ask(), "alice", notes=office.found(hostile, why=text))
     office.approve(asked, "carol", notes=office.found(SCRIPT, why="I read it"))
     office.look()
-    screen = run(f"audit ask warnings --log {hand_over(office)}").out
+    screen = run(f"audit query warnings --log {hand_over(office)}").out
     starts = [each.strip() for each in screen.splitlines() if each.strip().startswith("»")]
     assert [each.partition(":")[0] for each in starts] == [
         "» │ alice",

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``start --as-job``, with real processes."""
+"""``request --as-job``, with real processes."""
 
 from pathlib import Path
 
@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
     with gather(tmp_path) as team, issuing() as issuer:
         address, runner = found_with_job(team, issuer), team.machine("runner")
-        line = f"start widget@1.0 {team.build('1.0')} --as-job {address}"
+        line = f"request widget@1.0 {team.build('1.0')} --as-job {address}"
         impostor = run_job(team, "github", f"{line[:-32]}{'0' * 32}", issuer.mint)
         assert impostor.code == "coordinator.other_certificate"
         stranger = run_job(team, "github", line, lambda audience: issuer.mint(audience, actor_id="7"))
@@ -36,7 +36,7 @@ def test_a_job_without_a_secret_asks_and_people_release(tmp_path: Path) -> None:
         proposal = team.run("alice", "policy edit --renew --yes --json").json["proposal"]
         team.run("bob", f"policy sign {proposal} --yes")
         eventually(lambda: team.record("1.0")["verdict"]["state"] == "waiting")
-        team.run("bob", "approve --again --yes")
+        team.run("bob", "approve --reapprove --yes")
 
         for name in ("alice", "carol"):
             team.run(name, "approve widget@1.0 --yes")
@@ -62,6 +62,6 @@ def test_a_job_that_cannot_ask_is_told_why(tmp_path: Path, options: str, token: 
     with gather(tmp_path) as team:
         (team.machine("runner") / "file").write_text("widget")
         team.environment = {"QUORUMSEAL_TOKEN": token}
-        refused = team.run("runner", f"start widget@1.0 {options}", ends=2)
+        refused = team.run("runner", f"request widget@1.0 {options}", ends=2)
     assert says in refused.text
     assert "secret" not in refused.text

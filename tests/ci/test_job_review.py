@@ -38,7 +38,7 @@ ASK = JobRequestParams(
     evidence={"a.xml": digest_of(REPORT)},
 )
 ATTESTED_COMMIT = "95baf27389e83e6a5c48f42e190d48d7abcea19e"
-DESPITE_ALL = "--yes --why Hurry. --despite job-unproved,evidence-missing"
+DESPITE_ALL = "--yes --reason Hurry. --accept-warnings job-unproved,evidence-missing"
 
 
 class Acme:
@@ -234,8 +234,8 @@ def test_a_withheld_token_can_only_be_rejected(acme: Acme) -> None:
     acme.people.link.attachments.clear()
     acme.check_nobody_approves("token is missing")
     shown = acme.people.run("alice", "review widget@1.0").text
-    assert shown.endswith("quorumseal reject widget@1.0 --why TEXT")
-    acme.people.run("alice", "reject widget@1.0 --why Forged. --yes")
+    assert shown.endswith("quorumseal reject widget@1.0 --reason TEXT")
+    acme.people.run("alice", "reject widget@1.0 --reason Forged. --yes")
     assert acme.people.signers() == ["alice"]
 
 
@@ -283,7 +283,7 @@ def test_a_persons_request_asks_no_issuer(acme: Acme) -> None:
 def test_nobody_asks_in_their_own_name_for_files_that_the_coordinator_chose(acme: Acme) -> None:
     acme.people.build(b"worm")
     acme.ask({TOKEN_FILE: None}, artifacts=(subject(ARTIFACT, b"worm"),))
-    for line in ("start widget@1.0", "break-glass widget@1.0 --why Hurry."):
+    for line in ("request widget@1.0", "break-glass widget@1.0 --reason Hurry."):
         assert "named no files" in acme.people.refused("bob", f"{line} --yes", ends=2).text
 
 
@@ -329,7 +329,7 @@ def test_a_resumed_job_request_is_renewed_and_reviewed_by_the_time_of_the_first(
 ) -> None:
     acme.people.office.change()
     acme.people.office.resume(interrupted)
-    acme.people.run("alice", "approve --again --yes")
+    acme.people.run("alice", "approve --reapprove --yes")
     acme.people.run("carol", "approve widget@1.0 --yes")
     assert acme.machine_approves()
     assert acme.people.cases()[-1].is_committed
@@ -343,7 +343,7 @@ def test_a_renewal_checks_the_token_against_the_new_policy(
     settings[setting][0]["repository_id" if setting == "jobs" else "number"] = "1"
     acme.people.office.change(notes=settings)
     acme.people.office.resume(interrupted)
-    answer = acme.people.refused("alice", "approve --again --yes --json")
+    answer = acme.people.refused("alice", "approve --reapprove --yes --json")
     assert answer.json["left_out"] == {"widget@1.0": "job.token"}
 
 

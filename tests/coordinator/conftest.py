@@ -13,7 +13,7 @@ def in_an_empty_folder(tmp_path_factory: pytest.TempPathFactory, monkeypatch: py
     """An operator's commands find neither a coordinator's folder nor an agent's home."""
     monkeypatch.chdir(tmp_path_factory.mktemp("here"))
     monkeypatch.setenv("QUORUMSEAL_HOME", str(Path("no-home").absolute()))
-    monkeypatch.delenv("QUORUMSEAL_FOLDER", raising=False)
+    monkeypatch.delenv("QUORUMSEAL_DATA_DIR", raising=False)
 
 
 @pytest.fixture

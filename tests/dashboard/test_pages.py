@@ -70,7 +70,7 @@ def test_what_is_owed_or_out_of_the_ordinary_is_never_drawn_as_an_ordinary_relea
     office.block("dan", "alice bob")
     expected = {
         "/releases": ("This is a drill", "1.0 Lapsed", "1.1 Revocation", "to witness", "with an exception"),
-        "/releases/widget/1.0": ("has lapsed", "quorumseal start widget@1.0", "quorumseal report widget@1.0"),
+        "/releases/widget/1.0": ("has lapsed", "quorumseal request widget@1.0", "quorumseal report widget@1.0"),
         "/releases/widget/1.1": ("waives these checks: scan", "The revocation of widget 1.1 waits"),
         "/releases/widget/1.2": ("waits for a witness", "quorumseal wait widget@1.2"),
         "/audit?month=2024-01": ("not ratified; no report yet",),

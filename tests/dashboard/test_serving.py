@@ -43,7 +43,7 @@ def settings_of(text: str, folder: Path) -> PagesSettings | None:
 )
 def test_settings_that_would_expose_the_pages_or_mislead_are_refused(table: str, tmp_path: Path) -> None:
     with pytest.raises(UserFacingError):
-        settings_of(f"[pages]\n{table}", tmp_path)
+        settings_of(f"[dashboard]\n{table}", tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -55,7 +55,7 @@ def test_settings_that_would_expose_the_pages_or_mislead_are_refused(table: str,
     ],
 )
 def test_the_address_that_is_printed_is_answered(table: str, host: str, tmp_path: Path) -> None:
-    settings = settings_of(f"[pages]\n{table}", tmp_path)
+    settings = settings_of(f"[dashboard]\n{table}", tmp_path)
     assert settings is not None
     assert settings.hosts == {"localhost", "127.0.0.1", "::1", host}
 
@@ -181,4 +181,4 @@ def test_a_file_that_is_named_as_the_socket_is_not_removed(tmp_path: Path) -> No
 
 def test_a_wrong_setting_is_named_with_its_table(tmp_path: Path) -> None:
     with pytest.raises(UserFacingError, match=r"pages\.approval_page: expected another host name"):
-        settings_of('[pages]\nurl = "https://a.example"\napproval_page = "https://a.example:8"', tmp_path)
+        settings_of('[dashboard]\nurl = "https://a.example"\napproval_page = "https://a.example:8"', tmp_path)

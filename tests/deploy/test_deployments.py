@@ -98,7 +98,7 @@ def test_two_pods_start_from_the_secret_and_only_the_one_that_writes_is_ready(
         command = [
             each.replace("/etc/quorumseal", str(secret)) for each in POD["initContainers"][0]["command"]
         ]
-        subprocess.run(command, env={**os.environ, "QUORUMSEAL_FOLDER": str(folder)}, check=True)
+        subprocess.run(command, env={**os.environ, "QUORUMSEAL_DATA_DIR": str(folder)}, check=True)
         settings = folder / "coordinator.toml"
         settings.chmod(0o600)
         listening = re.sub(r"(?m)^listen = .*", f'listen = "{free_address()}"', settings.read_text())

@@ -43,7 +43,7 @@ def export_line(people: CliOrg, asked: Request) -> str:
 
 @pytest.mark.skipif(not shutil.which("cosign"), reason="exported approvals, for want of cosign")
 def test_each_printed_command_checks_an_approval(people: CliOrg) -> None:
-    people.run("rita", "start widget@1.0 widget.tar.gz --yes")
+    people.run("rita", "request widget@1.0 widget.tar.gz --yes")
     asked = people.office.approve(people.cases()[0].request, "alice/p256 bob dan/stick")
     rows = people.run("rita", export_line(people, asked)).json["approvals"]
     commands = [row[tool] for row in rows for tool in ("cosign", "openssl", "ssh-keygen") if tool in row]

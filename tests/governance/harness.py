@@ -19,7 +19,7 @@ from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import key, owner, secret
 
 FILE: Final = """
-organisation = "acme"
+organization = "acme"
 without_keys = ["pat"]
 [people]
 alice = ["engineering"]
@@ -51,9 +51,9 @@ quorum = { engineering = 1, security = 1 }
 requester_counts = true
 checks = { security = ["scan"] }
 waivable = ["scan"]
-lasts = "2d"
-[terms]
-turns = ["engineering", "security"]
+duration = "2d"
+[settings]
+approval_order = ["engineering", "security"]
 [calendar]
 holidays = [2027-05-01]
 """

@@ -71,7 +71,7 @@ def test_nobody_is_invited_whose_name_is_too_long_for_a_witness() -> None:
     [
         ('without_keys = ["pat"]', 'without_keys = ["pat", "zoe"]', "without_keys names zoe"),
         ("[root]", '[witnesses]\nmembers = ["bob", "zoe"]\nthreshold = 1\n[root]', "[witnesses] names zoe"),
-        ('turns = ["engineering", "security"]', 'turns = ["engineering", "legal"]', "turns names legal"),
+        ('approval_order = ["engineering", "security"]', 'approval_order = ["engineering", "legal"]', "turns names legal"),
     ],
 )
 def test_a_rehearsal_refuses_a_policy_file_with_an_unknown_name(old: str, new: str, says: str) -> None:

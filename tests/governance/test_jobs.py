@@ -51,7 +51,7 @@ def test_a_new_job_or_account_weakens() -> None:
     ("was", "now"),
     [
         ("[jobs.widget]", "[jobs.gadget]"),
-        ('forge = "github"', 'forge = "gitlab"'),
+        ('provider = "github"', 'provider = "gitlab"'),
         ("issuer.example", "evil.example"),
         ("acme/widget", "evil/widget"),
         ("456789", "456780"),
@@ -83,7 +83,7 @@ def test_whoever_leaves_takes_their_account_along() -> None:
         ('ci = ["jobs"]', 'ci = ["jobs", "engineering"]', "its role engineering can do more"),
         ('veto = ["security"]', 'veto = ["jobs"]', "its role jobs can do more"),
         ("{ everyone = 2 }", "{ everyone = 2, jobs = 1 }", "its role jobs can do more"),
-        ('lasts = "2d"', 'requesters = ["jobs"]', "its role jobs can do more"),
+        ('duration = "2d"', 'requesters = ["jobs"]', "its role jobs can do more"),
         ("[root]", '[witnesses]\nmembers = ["alice", "ci"]\n[root]', "ci cannot be a witness"),
         ("engineering = 1, security = 1 }\nrequesters", "security = 1 }\nrequesters", "and release alone"),
         ('"managers", "jobs"', '"managers"', "No rule lets ci ask for a release of widget"),
@@ -97,10 +97,10 @@ def test_whoever_leaves_takes_their_account_along() -> None:
         ("https://issuer.example", "http://127.0.0.1.evil.example", "write the issuer"),
         ("https://issuer.example", "https://issuer.example@evil.example", "write the issuer"),
         ("https://issuer.example", "https://issuer.example/", "write the issuer"),
-        ('forge = "github"', 'forge = "gitea"', "github or gitlab"),
+        ('provider = "github"', 'provider = "gitea"', "github or gitlab"),
         ("release.yml", "release.yml asks for nothing", "write the workflow"),
-        ('forge = "github"', 'forge = "github"\nbranch = "main"', "branch"),
-        ('forge = "github"', "", "forge"),
+        ('provider = "github"', 'provider = "github"\nbranch = "main"', "branch"),
+        ('provider = "github"', "", "forge"),
     ],
 )
 def test_a_jobs_machine_only_asks_and_its_lines_mean_one_thing(was: str, now: str, why: str) -> None:

@@ -40,7 +40,7 @@ def test_a_later_policy_that_says_the_same_has_no_difference() -> None:
         ('veto = ["security", "managers"]', 'veto = ["security"]', False),
         ('security = ["scan", "sbom"] }', 'security = ["scan"] }', False),
         ("waivable = []", 'waivable = ["scan"]', False),
-        ('lasts = "1d"', 'lasts = "2d"', False),
+        ('duration = "1d"', 'duration = "2d"', False),
         ("{ everyone = 2 }\n#", "{ everyone = 2 }\n", False),
         ("requesters = ['security']", 'requesters = ["managers"]', True),
         ('"bob", "carol"]\nthreshold = 3', '"bob", "carol"]\nthreshold = 2', False),
@@ -49,10 +49,10 @@ def test_a_later_policy_that_says_the_same_has_no_difference() -> None:
         ("[witnesses]\nmembers = ['bob']\n[root]", "[root]", False),
         ("rita = []", 'rita = ["managers"]', False),
         ('pat = ["security"]', "pat = []", True),
-        ('[terms]\nveto_window = "1h"', "[terms]", False),
-        ('[terms]\nreport_within = "1d"', "[terms]", False),
-        ("[terms]\nmax_extensions = 1", "[terms]", False),
-        ("[terms]\nbreak_glass_per_quarter = 1", "[terms]", False),
+        ('[settings]\nveto_window = "1h"', "[settings]", False),
+        ('[settings]\nreport_within = "1d"', "[settings]", False),
+        ("[settings]\nmax_extensions = 1", "[settings]", False),
+        ("[settings]\nbreak_glass_per_quarter = 1", "[settings]", False),
         ("drill = true\norg", "\norg", False),
     ],
 )
@@ -175,7 +175,7 @@ def test_what_no_policy_file_can_say_is_marked() -> None:
 
 
 def test_a_span_is_said_in_plain_or_in_business_time() -> None:
-    plain = first_proposal(FILE.replace("[terms]", '[terms]\ndeadline = "5d"')).policy
+    plain = first_proposal(FILE.replace("[settings]", '[settings]\ndeadline = "5d"')).policy
     (line,) = lines(POLICY, plain)
     assert "5 days" in line
     assert "3 business days" in line

@@ -11,7 +11,7 @@ from quorumseal.governance.policy_file_writer import write_plan
 from tests.governance.harness import FILE, JOINED, first_proposal, refusal_of
 from tests.harness.documents import START
 
-TOP = 'organisation = "acme"'
+TOP = 'organization = "acme"'
 
 
 @pytest.mark.parametrize(
@@ -21,10 +21,10 @@ TOP = 'organisation = "acme"'
         (TOP, f"{TOP}\ndrill = true\nexpires = 2027-06-01T10:30:00.5+02:00"),
         ("[root]", '[witnesses]\nmembers = ["ci", "bob"]\nthreshold = 2\n[root]'),
         (
-            "[terms]",
-            '[terms]\nveto_window = "0s"\ndeadline = "8bh"\nreport_within = "90m"\nmax_extensions = 0',
+            "[settings]",
+            '[settings]\nveto_window = "0s"\ndeadline = "8bh"\nreport_within = "90m"\nmax_extensions = 0',
         ),
-        ("[terms]", '[sources]\nwidget = "github.com/acme/widget@refs/tags/v*"\n[terms]'),
+        ("[settings]", '[sources]\nwidget = "github.com/acme/widget@refs/tags/v*"\n[settings]'),
         ("pat = []", 'pat = ["on.call", "everyone"]\n"p.t" = []'),
     ],
 )
@@ -74,14 +74,14 @@ def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
         ),
         ('products = ["gadget"]', "products = []", "rule 3, products must name a product"),
         ("checks = { security", "checks = { legal", "rule 3, checks.legal: this role is not in the quorum"),
-        ('veto = ["security"]', 'lasts = "1d"', "rule 1, lasts: only break-glass and hold"),
+        ('veto = ["security"]', 'duration = "1d"', "rule 1, lasts: only break-glass and hold"),
         ('"2d"', '"15d"', "rule 3, lasts: expected at most 14d"),
         ('"2d"', '"2bd"', "rule 3, lasts: this runs by the clock"),
-        ("[terms]", '[terms]\ndeadline = "soon"', "terms.deadline: write a time such as"),
-        ("[terms]", "[terms]\nagents = []", "terms.agents is not a known field"),
-        ("[terms]", '[sources]\nwidget = "https://github.com/a/b"\n[terms]', "write the source of widget"),
-        ("[terms]", '[sources]\nwidget = "github.com/a/b.git"\n[terms]', "write the source of widget"),
-        ("[terms]", '[sources]\nother = "github.com/a/b"\n[terms]', "[sources] names other"),
+        ("[settings]", '[settings]\ndeadline = "soon"', "terms.deadline: write a time such as"),
+        ("[settings]", "[settings]\nagents = []", "terms.agents is not a known field"),
+        ("[settings]", '[sources]\nwidget = "https://github.com/a/b"\n[settings]', "write the source of widget"),
+        ("[settings]", '[sources]\nwidget = "github.com/a/b.git"\n[settings]', "write the source of widget"),
+        ("[settings]", '[sources]\nother = "github.com/a/b"\n[settings]', "[sources] names other"),
         ("[calendar]", '[calendar]\nzones = "UTC"', "calendar.zones is not a known field"),
         ("[calendar]", '[calendar]\nzone = "Mars/Olympus"', "there is no time zone Mars/Olympus"),
         (TOP, f'{TOP}\nexpires = "next year"', "expires: write a date like"),

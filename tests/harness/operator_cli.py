@@ -67,7 +67,7 @@ def set_up_founded(options: str = "") -> InMemoryOrg:
     office = office_of_yesterday()
     (FOLDER / "log.key").unlink()
     write_key(FOLDER / "log.key", "log")
-    type_in(f"coordinator restore {copy_log(office, 'first.parcel')}")
+    type_in(f"coordinator restore {copy_log(office, 'first.transfer')}")
     vouch_for(settings().database)
     return office
 

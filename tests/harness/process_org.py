@@ -144,8 +144,8 @@ class ProcessOrg:
 
     def carry_log(self, by: str, to: str) -> str:
         """Carry a member's copy of the log to a machine, and return the file's name."""
-        self.run(by, f"fetch --log {by}.parcel")
-        return self.give(to, self.machine(by) / f"{by}.parcel").name
+        self.run(by, f"fetch --log {by}.transfer")
+        return self.give(to, self.machine(by) / f"{by}.transfer").name
 
     def build(self, version: str, content: str = "") -> str:
         """Put a build of widget on every machine, and return its name."""
@@ -155,7 +155,7 @@ class ProcessOrg:
         return name
 
     def release(self, version: str, by: str = "alice", approvers: str = "bob carol") -> None:
-        self.run(by, f"start widget@{version} {self.build(version)} --yes")
+        self.run(by, f"request widget@{version} {self.build(version)} --yes")
         for name in approvers.split():
             self.run(name, f"approve widget@{version} --yes")
 

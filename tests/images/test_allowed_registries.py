@@ -30,7 +30,7 @@ def _allow(people: CliOrg, name: str, *prefixes: str) -> None:
 
 def _request(people: CliOrg, registry: FakeRegistry) -> None:
     IMAGE.place(registry, "1.0")
-    people.run("rita", f"start widget@1.0 --image {registry.host}/widget:1.0 --yes")
+    people.run("rita", f"request widget@1.0 --image {registry.host}/widget:1.0 --yes")
     registry.heard.clear()
 
 
@@ -58,7 +58,7 @@ def test_a_requester_who_also_approves_inspects_the_image_that_they_typed(
     IMAGE.place(registry, "1.0")
     _allow(people, "alice")
     people.run(
-        "alice", f"start widget@1.0 --image {registry.host}/widget:1.0 --yes --despite autostart --why New."
+        "alice", f"request widget@1.0 --image {registry.host}/widget:1.0 --yes --accept-warnings autostart --reason New."
     )
     assert f"GET /v2/widget/blobs/{digest_of(LAYER)}" in dict(registry.heard)
 

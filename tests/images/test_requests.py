@@ -27,7 +27,7 @@ def test_an_image_goes_from_the_request_to_a_command_that_verifies_it(
 ) -> None:
     made, address = small_image(), f"{registry.host}/widget:1.0"
     made.place(registry, "1.0")
-    assert address in people.run("rita", f"start widget@1.0 --image {address} --yes").text
+    assert address in people.run("rita", f"request widget@1.0 --image {address} --yes").text
     names = [each.name for each in people.cases()[0].request.artifacts]
     assert names == ["widget", "widget/linux-amd64", "widget/linux-arm64"]
     shown = people.run("alice", "approve widget@1.0 --yes").text
@@ -40,7 +40,7 @@ def test_an_image_goes_from_the_request_to_a_command_that_verifies_it(
     assert "is widget 1.0" in people.paste("rita", fetched).text
 
     small_image("1.1", config={"config": {"User": "0"}}).place(registry, "1.1")
-    people.run("rita", f"start widget@1.1 --image {registry.host}/widget:1.1 --yes")
+    people.run("rita", f"request widget@1.1 --image {registry.host}/widget:1.1 --yes")
     assert "User: 0 (was 1000)" in people.run("alice", "review widget@1.1").text
 
 
@@ -62,17 +62,17 @@ def test_no_option_approves_another_image_than_the_registry_has(
     }
     for version, artifacts in forged.items():
         people.office.ask(version=version, artifacts=artifacts)
-        line = f"approve widget@{version} --yes --despite other-bytes,files-missing --why Because."
+        line = f"approve widget@{version} --yes --accept-warnings other-bytes,files-missing --reason Because."
         assert people.refused("alice", line).code == "artifact.other"
     assert "cannot be approved" in people.run("alice", "review widget@1.3").text
     registry.heard.clear()
-    people.run("alice", "reject widget@1.3 --why No. --yes")
+    people.run("alice", "reject widget@1.3 --reason No. --yes")
     assert not registry.heard
 
 
 def test_an_image_that_nobody_could_look_at_is_a_warning(people: CliOrg, registry: FakeRegistry) -> None:
     small_image().place(registry, "1.0")
-    people.run("rita", f"start widget@1.0 widget.tar.gz --image {registry.host}/widget:1.0 --yes")
+    people.run("rita", f"request widget@1.0 widget.tar.gz --image {registry.host}/widget:1.0 --yes")
     registry.lies["GET /v2/widget/manifests/1.0"] = Reply(503)
     refused = people.refused("alice", "approve widget@1.0 --yes")
     assert "An image was not checked" in refused.text
@@ -81,7 +81,7 @@ def test_an_image_that_nobody_could_look_at_is_a_warning(people: CliOrg, registr
 
 def test_a_requester_hears_why_an_image_cannot_be_asked_for(people: CliOrg, registry: FakeRegistry) -> None:
     small_image().place(registry, "1.0")
-    start, image = "start widget@1.0 --yes --image", f"{registry.host}/widget"
+    start, image = "request widget@1.0 --yes --image", f"{registry.host}/widget"
     assert people.refused("rita", f"{start} {image}:2.0").code == "image.unknown"
     assert people.refused("rita", f"{start} Widget", ends=2).code == "image.reference"
     assert (

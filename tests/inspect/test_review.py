@@ -19,9 +19,9 @@ pytestmark = [pytest.mark.inspected, pytest.mark.slow]
 def test_a_failed_test_and_a_new_install_script_are_signed_only_by_name(people: CliOrg) -> None:
     people.build(package("1.0", postinstall="node setup.js"), "widget-1.0.tgz")
     people.build(junit(411, "tls: rejects an expired certificate"), "tests.xml")
-    people.run("rita", "start widget@1.0 widget-1.0.tgz --evidence tests.xml --yes")
+    people.run("rita", "request widget@1.0 widget-1.0.tgz --evidence tests.xml --yes")
     answer = people.refused("alice", "approve widget@1.0 --yes")
-    assert "--despite install-script,tests-failed --why TEXT" in answer.err
+    assert "--accept-warnings install-script,tests-failed --reason TEXT" in answer.err
     people.paste("alice", answer)
     shown = people.run("bob", "show widget@1.0").text
     assert "despite" in shown
@@ -93,18 +93,18 @@ def test_evidence_decides_its_checks_and_only_a_waiver_gets_past_one_that_fails(
     people.build(junit(3, "tls"), "bad.xml")
     for version, options in (("1.0", "good.xml"), ("1.1", "bad.xml"), ("1.2", "bad.xml --waive tests")):
         people.build(package(version), "w.tgz")
-        people.run("rita", f"start widget@{version} w.tgz --evidence {options} --yes")
+        people.run("rita", f"request widget@{version} w.tgz --evidence {options} --yes")
         approve = f"approve widget@{version} --yes"
         if version == "1.0":
             assert "stating that you checked tests" in people.run("alice", approve).text
         elif version == "1.1":
             assert (
-                people.refused("alice", f"{approve} --check tests --despite tests-failed").code
+                people.refused("alice", f"{approve} --check tests --accept-warnings tests-failed").code
                 == "review.checks"
             )
         else:
             assert (
-                "despite 2 warnings" in people.run("alice", f"{approve} --despite tests-failed,waiver").text
+                "despite 2 warnings" in people.run("alice", f"{approve} --accept-warnings tests-failed,waiver").text
             )
 
 

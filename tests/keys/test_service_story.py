@@ -78,7 +78,7 @@ def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: ProcessOrg, va
             given.add(keeper / name, name)
 
     def sign_by(ends: int) -> str:
-        line = "release-key sign quorumseal-release-key --by sign --key hv:story-release/1#release-1.pem"
+        line = "release-key sign quorumseal-release-key --script sign --key hv:story-release/1#release-1.pem"
         with (keeper / "given.tar").open() as given, (keeper / "signed.tar").open("w") as signed:
             return team.finish(team.spawn("keeper", line, stdin=given, stdout=signed), ends=ends).text
 
@@ -88,5 +88,5 @@ def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: ProcessOrg, va
     sign_by(ends=0)
     with tarfile.open(keeper / "signed.tar") as signed:
         signed.extractall(team.machine("consumer") / "signed", filter="data")
-    team.run("consumer", "verify signed --signed-copies --trust trust.json")
+    team.run("consumer", "verify signed --platform-signed --trust trust.json")
     assert TOKEN not in (team.machine(OPERATOR) / "coordinator.log").read_text()

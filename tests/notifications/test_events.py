@@ -264,14 +264,14 @@ def test_a_policy_change_sends_each_person_one_message_about_all_interrupted_req
         "acme has a new policy": EVERYBODY,
         "Resume 3 requests after a policy change": "rita",
     }
-    assert office.inbox.messages[-1].command == "quorumseal start --again"
+    assert office.inbox.messages[-1].command == "quorumseal request --reapprove"
     for request in requests:
         office.resume(request)
     assert office.told(MINUTE) == {
         "Renew your approval of 3 requests after a policy change": "alice",
         **{f"Decide on widget {request.version}": "bob carol dan" for request in requests},
     }
-    assert office.message("alice").command == "quorumseal approve --again"
+    assert office.message("alice").command == "quorumseal approve --reapprove"
     assert office.told(MINUTE) == {}
 
 

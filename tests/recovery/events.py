@@ -35,7 +35,7 @@ def release_despite_future_rejection(organization: Organization) -> None:
     error = forgeries.send_future_rejection(laptop, version, rejecter.role)
     assert error is None, f"The coordinator refused the rejection with {error}, so this event tests nothing."
     for approver in approvers:
-        organization.approve(approver, version, "--despite rejected")
+        organization.approve(approver, version, "--accept-warnings rejected")
     organization.publish(version, signers)
 
 
@@ -56,7 +56,7 @@ def revoke_release(organization: Organization) -> None:
 
 def revoke(organization: Organization, revoked: Commit, signers: list[Member]) -> None:
     organization.tell(f"{list_names(signers)} revoke version {revoked.version}.", "revocation")
-    organization.run(signers[0], f"revoke widget@{revoked.version} --why vulnerable --yes")
+    organization.run(signers[0], f"revoke widget@{revoked.version} --reason vulnerable --yes")
     for approver in signers[1:]:
         organization.run(approver, f"approve widget@{revoked.version} --yes")
     organization.model.record_commit(revoked.version, signers, is_release=False)
@@ -286,7 +286,7 @@ def check_blocks(organization: Organization) -> None:
     for member in [member for member in model.present if member.is_blocked]:
         version = organization.build()
         with organization.lending_artifact(member, version) as artifact:
-            answer = organization.attempt(member, f"start widget@{version} {artifact} --yes")
+            answer = organization.attempt(member, f"request widget@{version} {artifact} --yes")
         error = forgeries.send_block(organization.machines.directory(member.laptop), model.available[0].name)
         Invariant.BLOCKED_KEYS_MAKE_NO_STATEMENTS.check(
             answer.code == error == "key.blocked",
@@ -326,10 +326,10 @@ def resume_request(organization: Organization) -> None:
     )
     # These commands also offer void releases for a new review. They fail for those, because no laptop keeps
     # an artifact, so the test looks at the request instead of the exit code.
-    output = organization.attempt(requester, "start --again --yes").text
+    output = organization.attempt(requester, "request --reapprove --yes").text
     expected = {requester.name}
     if ending == "commit" or story.chance(0.5):
-        output += organization.attempt(reviewer, "approve --again --yes").text
+        output += organization.attempt(reviewer, "approve --reapprove --yes").text
         expected.add(reviewer.name)
     if request.may_need_review:
         for member in (requester, reviewer):
@@ -348,7 +348,7 @@ def resume_request(organization: Organization) -> None:
         organization.run(requester, f"cancel widget@{version} --yes")
     else:
         vetoer = story.choice(model.available_in("security"))
-        organization.run(vetoer, f"reject widget@{version} --why suspicious --yes")
+        organization.run(vetoer, f"reject widget@{version} --reason suspicious --yes")
     model.unfinished_request = None
     model.finished_requests.append(request)
     _repeat_finished_request(organization, request)
@@ -361,10 +361,10 @@ def _repeat_finished_request(organization: Organization, request: ReviewedReques
         organization.tell(f"{requester.name} repeats the request for {version}, and gets the error {error}.")
         return
     organization.tell(
-        f"{requester.name} repeats the request for {version}, and {reviewer.name} runs `approve --again`.",
+        f"{requester.name} repeats the request for {version}, and {reviewer.name} runs `approve --reapprove`.",
         "request repeated after its review was used",
     )
-    organization.attempt(reviewer, "approve --again --yes")
+    organization.attempt(reviewer, "approve --reapprove --yes")
     Invariant.REVIEWS_COUNT_ONCE.check(
         reviewer.name not in organization.open_approvers(reviewer, version),
         f"{reviewer.name} approved version {version} again without a new review.",

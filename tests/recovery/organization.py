@@ -18,7 +18,7 @@ CONSUMER: Final = "consumer"
 _ROOT_MEMBERS: Final = ("alice", "bob", "carol")
 _OTHER_MEMBERS: Final = ("dave", "erin", "frank")
 _POLICY: Final = """\
-organisation = "acme"
+organization = "acme"
 [people]
 {people}
 [root]
@@ -156,7 +156,7 @@ class Organization:
         """Request the release of a new version, which also approves it for the requester's role."""
         version = self.build()
         with self.lending_artifact(requester, version) as artifact:
-            self.run(requester, f"start widget@{version} {artifact} --yes")
+            self.run(requester, f"request widget@{version} {artifact} --yes")
         return version
 
     def approve(self, approver: Member | str, version: str, options: str = "") -> None:

@@ -49,7 +49,7 @@ def return_from_vacation(organization: Organization) -> None:
     if model.can_release:  # The coordinator must still accept statements.
         version = organization.build()
         with organization.lending_artifact(member, version) as artifact:
-            organization.run(member, f"start widget@{version} {artifact} --yes", promised_by=promise)
+            organization.run(member, f"request widget@{version} {artifact} --yes", promised_by=promise)
 
 
 def back_up(organization: Organization) -> None:
@@ -213,5 +213,5 @@ def _choose_consulted_members(organization: Organization) -> list[Member]:
 def _collect_copies(organization: Organization, members: list[Member]) -> str:
     """Have members copy their logs while the coordinator is down, and return the files' names."""
     for member in members:
-        organization.run(member.laptop, f"fetch --log {member.laptop}.parcel --to ../{OPERATOR}")
-    return " ".join(f"{member.laptop}.parcel" for member in members)
+        organization.run(member.laptop, f"fetch --log {member.laptop}.transfer --to ../{OPERATOR}")
+    return " ".join(f"{member.laptop}.transfer" for member in members)

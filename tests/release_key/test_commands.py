@@ -88,7 +88,7 @@ def test_a_malformed_or_endless_question_is_refused(run: Run, given: bytes) -> N
 
 def test_create_says_what_it_lacks(run: Run) -> None:
     assert "--trust" in run("release-key create --product widget").text
-    assert "cannot be made" in run(f"{CREATE} --folder trust.json/below").text
+    assert "cannot be made" in run(f"{CREATE} --directory trust.json/below").text
     run(CREATE)
     Path("trust.json").write_bytes(write_file(replace(InMemoryOrg().trust, organisation="other")))
     assert "signs for acme already" in run(CREATE).text

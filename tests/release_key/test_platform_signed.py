@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``release-key sign --by`` and ``verify --signed-copies``.  The attacker owns the pipeline, or a mirror."""
+"""``release-key sign --script`` and ``verify --platform-signed``.  The attacker owns the pipeline, or a mirror."""
 
 import fcntl
 import gzip
@@ -41,7 +41,7 @@ from tests.release_key.harness import IMAGE, RULES, listing
 FILES = {"widget.exe": b"MZ", "docs/read me (1).txt": b"Hello"}
 BUNDLE, STATEMENT = "widget@1.0.quorumseal.json", "widget@1.0.signed-copies.json"
 SIGNS = 'case $1 in *.exe) printf +signed >>"$1" ;; *.txt) echo sig >"$1.asc" ;; esac'
-VERIFY = "verify signed --trust trust.json --signed-copies"
+VERIFY = "verify signed --trust trust.json --platform-signed"
 EXAMPLE = Path(__file__).resolve().parents[2] / "docs/examples/ci/github-signed-release.yml"
 Member = tuple[str | tarfile.TarInfo, bytes]
 
@@ -140,7 +140,7 @@ def test_the_command_returns_signed_copies_that_verify_takes_only_when_asked(
     with Path("given").open() as given, Path("answer").open("w") as answer, monkeypatch.context() as patch:
         patch.setattr(sys, "stdin", given)
         patch.setattr(sys, "stdout", answer)
-        said = site.run("release-key sign . --by sign")
+        said = site.run("release-key sign . --script sign")
     assert said.exit == 0
     assert "changed widget.exe unchanged" in said.text
     files = unpack_answer()
@@ -153,11 +153,11 @@ def test_the_command_returns_signed_copies_that_verify_takes_only_when_asked(
     assert (shown.exit, shown.out[0]) == (0, "!")
     assert "signed is widget 1.0 with signatures added, says acme's release key" in shown.text
     told = site.run(f"{VERIFY} --json").json
-    assert told["signed_copies"] == ["docs/read me (1).txt.asc", "widget.exe"]
+    assert told["platform_signed"] == ["docs/read me (1).txt.asc", "widget.exe"]
     assert told["release_key"] == key.fingerprint
     for path in "signed", "signed/widget.exe":
         refused = site.run(f"verify {path} --trust trust.json")
-        assert (refused.exit, "add --signed-copies" in refused.text) == (3, True)
+        assert (refused.exit, "add --platform-signed" in refused.text) == (3, True)
 
 
 def test_the_script_gets_each_file_alone_under_a_harmless_name_and_each_image_by_its_digest(
@@ -428,10 +428,10 @@ def test_the_other_demands_hold_and_an_unchanged_file_needs_nobodys_word(site: S
     assert site.code_of(f"{VERIFY} --version 2.0") == "release.other"
     assert site.code_of(f"{VERIFY} --manifest list") == "usage.arguments"
     unchanged = quorumseal.verify(
-        Path("signed", TEXT[0]), trust="trust.json", bundle=f"signed/{BUNDLE}", signed_copies=True
+        Path("signed", TEXT[0]), trust="trust.json", bundle=f"signed/{BUNDLE}", platform_signed=True
     )
-    changed = quorumseal.verify("signed/widget.exe", trust="trust.json", signed_copies=True)
-    assert (unchanged.signed_copies, changed.signed_copies) == ((), ("signed/widget.exe",))
+    changed = quorumseal.verify("signed/widget.exe", trust="trust.json", platform_signed=True)
+    assert (unchanged.platform_signed, changed.platform_signed) == ((), ("signed/widget.exe",))
 
 
 @pytest.mark.slow
@@ -440,7 +440,7 @@ def test_the_example_pipeline_gets_signed_copies_and_fails_on_a_refusal(site: Si
     with tarfile.open(fileobj=io.BytesIO(site.pack(site.release()))) as packed:
         for each in packed:
             packed.extract(each, "dist" if each.name in FILES else ".", filter="data")
-    Path("ssh").write_text(f"#!/bin/sh\nexec {sys.executable} -m quorumseal release-key sign . --by sign")
+    Path("ssh").write_text(f"#!/bin/sh\nexec {sys.executable} -m quorumseal release-key sign . --script sign")
     Path("ssh").chmod(0o700)
     step = yaml.safe_load(EXAMPLE.read_text())["jobs"]["publish"]["steps"][-2]
     told = dict.fromkeys(step["env"], "x") | {"BUNDLE": f"{Path.cwd()}/{BUNDLE}", "PATH": ".:/usr/bin:/bin"}

@@ -47,7 +47,7 @@ def test_what_create_prints_is_all_that_it_takes_and_a_revocation_withdraws_the_
     environment = {"PATH": "/usr/bin:/bin", "GNUPGHOME": str(downloads)}
     subprocess.run(["sh", "-ec", script], cwd=downloads, env=environment, check=True)
 
-    team.run("alice", "revoke widget@1.0 --why Backdoor. --yes")
+    team.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
     team.run("bob", "approve widget@1.0 --yes")
     eventually(lambda: not published.exists())
 

@@ -220,10 +220,10 @@ def test_each_viewer_is_told_only_commands_of_their_own() -> None:
     office.ask("bob")
     assert f"approve --request {first.digest[7:19]} --home h" in told("carol")
     office.approve(office.ask("rita", "break-glass", "2.0"))
-    assert (told("dan", "2.0"), told("rita", "2.0")) == (["reject --why TEXT --home h"], ["wait --home h"])
+    assert (told("dan", "2.0"), told("rita", "2.0")) == (["reject --reason TEXT --home h"], ["wait --home h"])
     office.wait(HOUR)
     office.look()
-    assert told("rita", "2.0") == ["report --why TEXT --home h", "start --home h"]
+    assert told("rita", "2.0") == ["report --reason TEXT --home h", "request --home h"]
 
 
 def test_a_list_has_a_row_for_each_release_and_for_what_else_is_open() -> None:

@@ -81,7 +81,7 @@ jobs:
       - run: >-
           docker run --rm --volume "$PWD:/work:ro" --workdir /work
           --env ACTIONS_ID_TOKEN_REQUEST_URL --env ACTIONS_ID_TOKEN_REQUEST_TOKEN "$IMAGE"
-          start "widget@${GITHUB_REF_NAME#v}" dist --evidence evidence --as-job "$COORDINATOR"
+          request "widget@${GITHUB_REF_NAME#v}" dist --evidence evidence --as-job "$COORDINATOR"
         env:
           IMAGE: registry.acme.example/quorumseal@sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef
           COORDINATOR: coordinator.acme.example:7443/0123456789abcdef0123456789abcdef

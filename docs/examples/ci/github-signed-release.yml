@@ -1,5 +1,5 @@
 # Builds a release, waits for its approval, has the approved files signed, and publishes the signed copies.
-# A person requests the release with `quorumseal start`, or you add the job `ask` from github-release.yml.
+# A person requests the release with `quorumseal request`, or you add the job `ask` from github-release.yml.
 # Anyone who can change this workflow in a tagged commit can publish without approval, but cannot get files signed.
 # Copy this file to .github/workflows/release.yml. What it needs: docs/manuals/native-signatures.md.
 name: release

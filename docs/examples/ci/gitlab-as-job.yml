@@ -29,7 +29,7 @@ audience: # GitLab makes a job's token before the job starts, so an earlier one 
   extends: .asks
   needs: [build]
   script:
-    - audience=$(quorumseal start "widget@${CI_COMMIT_TAG#v}" dist --evidence evidence --print-audience)
+    - audience=$(quorumseal request "widget@${CI_COMMIT_TAG#v}" dist --evidence evidence --print-audience)
     - echo "ASK=$audience" >ask.env
   artifacts:
     reports:
@@ -43,4 +43,4 @@ ask:
     QUORUMSEAL_TOKEN:
       aud: $ASK
   script:
-    - quorumseal start "widget@${CI_COMMIT_TAG#v}" dist --evidence evidence --as-job "$COORDINATOR"
+    - quorumseal request "widget@${CI_COMMIT_TAG#v}" dist --evidence evidence --as-job "$COORDINATOR"

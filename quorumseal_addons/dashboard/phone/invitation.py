@@ -27,7 +27,7 @@ def read_page(settings_file: Path) -> str:
     if settings is None or not is_page_origin(settings.approval_page):
         raise UserFacingError(
             "usage.settings",
-            "Phones need an approval page, and [pages] in coordinator.toml names none",
+            "Phones need an approval page, and [dashboard] in coordinator.toml names none",
             'Publish one, and add approval_page = "https://HOST" there:',
             command="quorumseal approval-page --help",
         )

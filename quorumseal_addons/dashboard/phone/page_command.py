@@ -19,7 +19,7 @@ of the coordinator cannot write, and two people review each change."""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("url", metavar="URL", type=_read_origin, help="url in [pages] of coordinator.toml")
+    parser.add_argument("url", metavar="URL", type=_read_origin, help="url in [dashboard] of coordinator.toml")
 
 
 def run(arguments: Namespace) -> int:
@@ -35,7 +35,7 @@ def run(arguments: Namespace) -> int:
     screen = Screen(sys.stderr)
     screen.say(Severity.FACT, f"The page is written. It calls only {arguments.url}.")
     screen.add("Serve it as / of a host name of its own, where the operator cannot write.")
-    screen.add('The operator then adds approval_page = "https://HOST" to [pages].')
+    screen.add('The operator then adds approval_page = "https://HOST" to [dashboard].')
     return ExitCode.DONE
 
 

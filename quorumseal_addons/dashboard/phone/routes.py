@@ -71,8 +71,8 @@ def _answer(work: _Work, page: str, threads: RenderPool) -> Callable[[Request], 
         except (TimeoutError, ClientDisconnect, asyncio.CancelledError):  # callers must not fill the log
             return JSONResponse({"code": BUSY}, HTTPStatus.SERVICE_UNAVAILABLE)
         except Exception:
-            logging.getLogger("pages").exception("The approval page got no answer")
-            return JSONResponse({"code": "pages.broken"}, HTTPStatus.INTERNAL_SERVER_ERROR)
+            logging.getLogger("dashboard").exception("The approval page got no answer")
+            return JSONResponse({"code": "dashboard.broken"}, HTTPStatus.INTERNAL_SERVER_ERROR)
 
     return answer
 

@@ -27,7 +27,7 @@ from quorumseal_addons.dashboard.views.row import ReleaseRow, row_of, waiting_ro
 from quorumseal_addons.dashboard.views.totals import add_up
 from quorumseal_addons.dashboard.web.queries import MAX_RELEASES, NOT_FOUND, LogSnapshot, Month
 
-TOO_LARGE: Final = "pages.too_large"
+TOO_LARGE: Final = "dashboard.too_large"
 MAX_PAGE_BYTES: Final = 4 << 20
 _MAX_SOUGHT_CHARS: Final = 200
 _COLUMNS: Final = "date release state break_glass approvers warnings minutes"

@@ -51,7 +51,7 @@ def page_routes(host: SubscriberHost, settings: PagesSettings, threads: RenderPo
         except Exception as error:
             code = error.code if isinstance(error, QuorumsealError) else ""
             if code not in _APOLOGIES:
-                logging.getLogger("pages").exception("A page could not be made")
+                logging.getLogger("dashboard").exception("A page could not be made")
             return apologise(host, code)
 
     files = (

@@ -21,7 +21,7 @@ from quorumseal.rules.ceremony_state import cases_of, newest_releases
 from quorumseal.rules.log_store import LogHistory, StoredEntry
 from quorumseal.rules.state import LogState
 
-NOT_FOUND: Final = "pages.not_found"
+NOT_FOUND: Final = "dashboard.not_found"
 MAX_RELEASES: Final = 300
 """On one page."""
 _BREAK_GLASS_OWES: Final = timedelta(days=92)

@@ -8,7 +8,7 @@ from typing import Final, TypeVar
 
 from quorumseal.errors import QuorumsealError
 
-BUSY: Final = "pages.busy"
+BUSY: Final = "dashboard.busy"
 MAX_THREADS: Final = 3
 MAX_WAITING_PAGES: Final = 32
 MAX_PAGE_SECONDS: Final = 10.0
@@ -22,7 +22,7 @@ class RenderPool:
     """
 
     def __init__(self) -> None:
-        self._pool = ThreadPoolExecutor(MAX_THREADS, thread_name_prefix="pages")
+        self._pool = ThreadPoolExecutor(MAX_THREADS, thread_name_prefix="dashboard")
         self._busy = 0
 
     async def run(self, work: Callable[[], _Answer]) -> _Answer:

@@ -88,7 +88,7 @@ class PagesServer:
             )
         )
         self._thread = threading.Thread(
-            target=self._server.run, args=([self._socket],), name="pages", daemon=True
+            target=self._server.run, args=([self._socket],), name="dashboard", daemon=True
         )
 
     @property
@@ -138,7 +138,7 @@ def _bind(listen: str) -> socket.socket:
         raise UserFacingError(
             "usage.settings",
             f"The pages cannot listen on {listen}: {error.strerror}",
-            "Change listen in [pages], or see what else listens there.",
+            "Change listen in [dashboard], or see what else listens there.",
         ) from None
     return bound
 

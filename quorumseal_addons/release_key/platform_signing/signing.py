@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``release-key sign --by``.  Whoever calls may be an attacker: names and hashes come from the request."""
+"""``release-key sign --script``.  Whoever calls may be an attacker: names and hashes come from the request."""
 
 import hashlib
 import re

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``verify --signed-copies``."""
+"""``verify --platform-signed``."""
 
 import os
 from collections.abc import Sequence
@@ -51,6 +51,6 @@ def _find_statement(path: str, bundle: str | None) -> str:
     )
     require(len(found) <= 1, "usage.bundles")
     if not any(map(os.path.lexists, found)):
-        next_step = f"Download PRODUCT@VERSION{COPIES_SUFFIX}, or leave out --signed-copies."
+        next_step = f"Download PRODUCT@VERSION{COPIES_SUFFIX}, or leave out --platform-signed."
         raise UserFacingError("copies.missing", "no statement about copies lies beside its bundle", next_step)
     return found[0]

@@ -34,7 +34,7 @@ _CALL_SECONDS: Final = 30.0
 def add_holder_options(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("--holders", type=_read_names, metavar="NAME,…", help="those whose agents get a share each")
-    add("--needed", type=int, metavar="N", help="how many of the holders make a signature")
+    add("--threshold", type=int, metavar="N", help="how many of the holders make a signature")
     add(
         "--one-administrator",
         type=_read_names,
@@ -48,7 +48,7 @@ def add_holder_options(parser: ArgumentParser) -> None:
 def create_in_shares(arguments: Namespace) -> None:
     """The root's checks, which ``propose`` runs, find out whether the holders really made the key."""
     names, products = arguments.holders or frozenset(), frozenset(arguments.product)
-    needed, one_administrator = arguments.needed or 0, arguments.one_administrator or frozenset()
+    needed, one_administrator = arguments.threshold or 0, arguments.one_administrator or frozenset()
     with open_host(arguments) as host:
         with host.log() as (state, _):
             plan, former = plan_of(state.root, state.policy), require_readable(state.terms).holders
@@ -77,7 +77,7 @@ def create_in_shares(arguments: Namespace) -> None:
 def check_wish(names: frozenset[str], needed: int, one_administrator: frozenset[str], policy: Policy) -> None:
     if not MIN_NEEDED_HOLDERS <= needed <= len(names) <= MAX_HOLDERS:
         reason = f"A key in shares has up to {MAX_HOLDERS} holders, of whom two or more sign"
-        raise UserFacingError("usage.arguments", reason, "Write it like --holders alice,bob,carol --needed 2")
+        raise UserFacingError("usage.arguments", reason, "Write it like --holders alice,bob,carol --threshold 2")
     if without := names - {each.name for each in agents_of(names, policy)}:
         reason = f"The policy lists no agent of {all_of(without)} that could keep a share"
         raise UserFacingError("usage.arguments", reason, "Name other --holders.")

@@ -43,7 +43,7 @@ _FAULTS: Final = {
     HolderFailure.REFUSED: "refused, and the agent there says why",
     HolderFailure.LIED: "sent something wrong, so look at the machine",
     HolderFailure.ACCUSED: "dealt a wrong share, as another holder says",
-    HolderFailure.UNDECIDED: "no release-key hand-on yet",
+    HolderFailure.UNDECIDED: "no release-key reshare yet",
 }
 
 
@@ -61,7 +61,7 @@ class HoldersMissingError(UserFacingError):
         )
         reason = f"The release key lacks holders ({said})" if said else "The release key has too few holders"
         is_undecided = HolderFailure.UNDECIDED in self.by_fault
-        command = "quorumseal release-key hand-on" if is_undecided else "quorumseal agent run"
+        command = "quorumseal release-key reshare" if is_undecided else "quorumseal agent run"
         super().__init__("add_on.holders", reason, "Holders run:", command=command, facts=self.by_fault)
 
 

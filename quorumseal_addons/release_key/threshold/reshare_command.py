@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""``quorumseal release-key hand-on``.
+"""``quorumseal release-key reshare``.
 
 It takes a yes by hand.  Otherwise two members of the root could name new holders, and have the key for good.
 """
@@ -36,7 +36,7 @@ ABOUT: Final = """\
 Agree to pass your share of the release key on to the holders that the policy
 now names. The public key stays. It takes as many holders as make a signature.
 
-With --holders or --needed, a member of the root proposes other holders."""
+With --holders or --threshold, a member of the root proposes other holders."""
 
 add_arguments: Final = add_holder_options
 
@@ -52,7 +52,7 @@ def run(arguments: Namespace) -> int:
             reason = "The policy has no release key in shares, so there is nothing to hand on"
             command = "quorumseal release-key create --help"
             raise UserFacingError("shares.none", reason, "See how to make one:", command=command)
-        if arguments.holders or arguments.needed is not None or arguments.one_administrator:
+        if arguments.holders or arguments.threshold is not None or arguments.one_administrator:
             wishes = PolicyEditOptions(
                 holders=_changed(holders, arguments, state.policy), is_unattended=arguments.yes
             )
@@ -73,7 +73,7 @@ def run(arguments: Namespace) -> int:
 
 def _changed(holders: KeyShareHolders, arguments: Namespace, policy: Policy) -> KeyShareHolders:
     names = arguments.holders or holders.names
-    needed = holders.needed if arguments.needed is None else arguments.needed
+    needed = holders.needed if arguments.threshold is None else arguments.threshold
     one_administrator = arguments.one_administrator or holders.one_administrator & names
     check_wish(names, needed, one_administrator, policy)
     return replace(holders, names=names, needed=needed, one_administrator=one_administrator)

@@ -65,7 +65,7 @@ def answer_or_refuse(holder: KeyShareHolder, question: bytes, warn: Callable[[st
         warn(_explain(refusal))
         return HolderResponse()
     if answer.agrees is False:
-        warn("The policy gives the release key other holders. To agree, run: quorumseal release-key hand-on")
+        warn("The policy gives the release key other holders. To agree, run: quorumseal release-key reshare")
     if answer.wrong_dealers:
         warn(f"A wrong share of a release key was dealt in the name of {', '.join(answer.wrong_dealers)}.")
     return answer

@@ -24,7 +24,7 @@ def found_with_job(team: ProcessOrg, issuer: FakeOidcIssuer) -> str:
     team.run("alice", "policy edit policy.toml --yes")
     team.sign_proposal("bob")
     with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
-        settings.write('\n[forges]\njob_key = "pipelines/signing.key"\n')
+        settings.write('\n[ci]\njob_key = "pipelines/signing.key"\n')
     team.stop()
     team.serve()
     team.run("bob", "list")  # after a start, it writes once a member's clock agrees

@@ -25,14 +25,14 @@ def restore_while_carol_is_away(team: ProcessOrg) -> None:
     team.found().run(OPERATOR, "coordinator backup monday.backup")
     team.release("1.0")
     team.run("alice", "list")
-    team.run("carol", f"start widget@1.1 {team.build('1.1')} --yes")
+    team.run("carol", f"request widget@1.1 {team.build('1.1')} --yes")
     team.stop()
     (team.machine(OPERATOR) / FOLDER / "high-water-mark").unlink()
     team.run(OPERATOR, f"coordinator restore monday.backup {team.carry_log('alice', OPERATOR)}")
     team.serve()
     for name in ("alice", "bob"):
         team.run(name, "list")
-    refused = team.run("alice", f"start widget@1.2 {team.build('1.2')} --yes", ends=None)
+    refused = team.run("alice", f"request widget@1.2 {team.build('1.2')} --yes", ends=None)
     assert "waits for its witnesses" in refused.text
 
 
@@ -63,14 +63,14 @@ def test_a_running_coordinator_continues_without_a_named_witness_after_a_warning
     )
     shown = team.run(OPERATOR, "coordinator restore --no-status --without carol").text
     assert "the coordinator stops when that witness returns" in shown
-    team.run("bob", f"start widget@2.0 {team.build('2.0')} --yes")
+    team.run("bob", f"request widget@2.0 {team.build('2.0')} --yes")
 
 
 def test_a_new_log_is_offered_when_nobody_has_the_entries_that_the_high_water_mark_knows() -> None:
     office = set_up_founded()
     type_in("coordinator backup before")
     office.release("2.0")
-    type_in(f"coordinator restore {copy_log(office, 'after.parcel')}")
+    type_in(f"coordinator restore {copy_log(office, 'after.transfer')}")
     vouch_for(settings().database)
     with running(settings()) as coordinator:
         eventually(lambda: coordinator.health().is_serving)
@@ -97,7 +97,7 @@ def test_a_witness_is_left_out_of_one_wait_only() -> None:
 def test_the_answer_of_a_stolen_key_does_not_count_for_the_key_that_replaced_it(team: ProcessOrg) -> None:
     team.found().run(OPERATOR, "coordinator backup monday.backup")
     theft = datetime.now(UTC).isoformat()
-    team.run("alice", "key block carol --why stolen --yes")
+    team.run("alice", "key block carol --reason stolen --yes")
     [join] = re.findall("quorumseal (join .*)", team.run("bob", "key block carol --yes").out)
     joined = team.run("carol-new", f"{join} --new-key --no-passphrase --no-at-login --yes")
     [new_key] = re.findall(r"your key (\S+)", joined.text)
@@ -140,7 +140,7 @@ def publish_and_lose(decide: Callable[[InMemoryOrg], None]) -> None:
     office = set_up_founded()
     type_in("coordinator backup before")
     decide(office)
-    type_in(f"coordinator restore {copy_log(office, 'after.parcel')}")
+    type_in(f"coordinator restore {copy_log(office, 'after.transfer')}")
     vouch_for(settings().database)
     with running(settings()):
         eventually(STATUS.exists)
@@ -161,7 +161,7 @@ def test_a_database_that_lacks_something_published_is_refused(
     assert refused.code == "backup.behind_status"
     assert f"contains {lost} that the database lacks" in refused.text
     assert settings() == before
-    assert type_in("coordinator restore after.parcel --json").json["awaited"] == ["alice", "bob", "carol"]
+    assert type_in("coordinator restore after.transfer --json").json["awaited"] == ["alice", "bob", "carol"]
     type_in(f"coordinator restore {choice}")
 
 
@@ -198,7 +198,7 @@ def lose_a_revocation_behind_a_stale_status_file() -> None:
         STATUS.rename(name)
         if name == "stale.json":
             revoke(office)
-            type_in(f"coordinator restore {copy_log(office, 'after.parcel')}")
+            type_in(f"coordinator restore {copy_log(office, 'after.transfer')}")
             vouch_for(settings().database)
     settings().high_water_mark.unlink()
 
@@ -217,7 +217,7 @@ def test_a_failed_comparison_stops_a_running_coordinator_until_the_entries_are_b
         pass
     assert "a published status file contains" in type_in("doctor", ends=3).text
 
-    type_in(f"coordinator restore after.parcel status.json {WITHOUT_ANYONE}")
+    type_in(f"coordinator restore after.transfer status.json {WITHOUT_ANYONE}")
     with running(settings()) as coordinator:
         eventually(lambda: not coordinator.writer.obstacles())
 
@@ -253,7 +253,7 @@ def test_a_status_file_that_cannot_be_verified_is_refused() -> None:
     assert type_in(f"coordinator restore before {STATUS} {WITHOUT_ANYONE}", ends=3).code == "backup.unusable"
 
 
-@pytest.mark.parametrize("words", ["--folder empty", "--new-log --folder empty", "--database new.db"])
+@pytest.mark.parametrize("words", ["--data-dir empty", "--new-log --data-dir empty", "--database new.db"])
 def test_a_new_folder_or_database_needs_a_file(words: str) -> None:
     set_up_founded()
     assert type_in(f"coordinator restore {words}", ends=2).code == "usage.arguments"

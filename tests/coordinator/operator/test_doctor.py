@@ -34,7 +34,7 @@ def test_a_coordinator_is_healthy_just_while_it_runs() -> None:
         assert complaints(ends=0) == []
     assert complaints(ends=3) == ["It does not run"]
     Path(FOLDER).rename("elsewhere")
-    assert type_in("doctor --folder elsewhere", ends=3).out.endswith("coordinator run --folder elsewhere\n")
+    assert type_in("doctor --data-dir elsewhere", ends=3).out.endswith("coordinator run --data-dir elsewhere\n")
 
 
 @pytest.mark.parametrize(
@@ -65,7 +65,7 @@ def test_the_last_line_starts_no_coordinator_that_would_be_refused() -> None:
 def test_unreadable_settings_are_a_fault() -> None:
     office = set_up_founded()
     office.change_by_newer_version()
-    type_in(f"coordinator restore {copy_log(office, 'newer.parcel')}")
+    type_in(f"coordinator restore {copy_log(office, 'newer.transfer')}")
     assert sum("cannot read the policy's settings" in says for says in complaints(ends=3)) == 1
 
 

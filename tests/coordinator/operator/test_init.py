@@ -16,14 +16,14 @@ def files() -> dict[Path, bytes]:
 
 
 def test_each_founder_gets_a_whole_command_and_the_last_line_runs_the_coordinator() -> None:
-    shown = type_in(f"{INIT} --address coordinator.acme.example --folder 'my folder'").out
+    shown = type_in(f"{INIT} --address coordinator.acme.example --data-dir 'my folder'").out
     invited = [read_invitation(each) for each in re.findall(r"(?m)^  quorumseal join (\S+)$", shown)]
     assert [each.name for each in invited] == ["alice", "bob", "carol"]
     pinned = certificate_fingerprint(Path("my folder/certificate.pem").read_bytes())
     assert {(each.address, each.fingerprint) for each in invited} == {
         ("coordinator.acme.example:7443", pinned)
     }
-    assert shown.endswith("quorumseal coordinator run --folder 'my folder'\n")
+    assert shown.endswith("quorumseal coordinator run --data-dir 'my folder'\n")
 
 
 @pytest.mark.parametrize(
@@ -69,7 +69,7 @@ def test_only_its_owner_can_read_the_folder() -> None:
         (f"{INIT} --database postgresql://acme@127.0.0.1:1/acme", "database"),
         (f"{INIT} --database mysql://db.example/acme", "database"),
         (f"{INIT} --database /dev/null/acme.db", "database"),
-        (f"{INIT} --folder /dev/null/acme", "Nothing can be written"),
+        (f"{INIT} --data-dir /dev/null/acme", "Nothing can be written"),
     ],
 )
 def test_a_refused_init_says_why_and_leaves_nothing(line: str, says: str) -> None:
@@ -82,7 +82,7 @@ def test_a_refused_init_says_why_and_leaves_nothing(line: str, says: str) -> Non
 
 def test_a_folder_that_was_there_keeps_its_files_after_a_failure_and_gains_none() -> None:
     Path("notes.txt").write_text("mine")
-    type_in(f"{INIT} --folder . --database postgresql://acme@127.0.0.1:1/acme", ends=3)
+    type_in(f"{INIT} --data-dir . --database postgresql://acme@127.0.0.1:1/acme", ends=3)
     assert files() == {Path("notes.txt"): b"mine"}
 
 
@@ -98,22 +98,22 @@ def test_nothing_is_overwritten() -> None:
 
 def test_a_database_is_not_taken_from_another_coordinator(database_url: str) -> None:
     set_up(f"--database {database_url}")
-    assert type_in(f"{INIT} --database {database_url} --folder second", ends=2).code == "usage.exists"
+    assert type_in(f"{INIT} --database {database_url} --data-dir second", ends=2).code == "usage.exists"
     assert os.listdir() == [FOLDER.name]  # noqa: PTH208
 
 
 def test_a_policy_file_names_the_founders_and_must_be_this_organisations() -> None:
     set_up()
     Path("own.toml").write_text((FOLDER / "policy.toml").read_text().replace("carol", "dan"))
-    assert "is for acme" in type_in("coordinator init other --policy own.toml --folder b", ends=2).text
-    invited = type_in("coordinator init acme --policy own.toml --folder b --json").json["invitations"]
+    assert "is for acme" in type_in("coordinator init other --policy own.toml --data-dir b", ends=2).text
+    invited = type_in("coordinator init acme --policy own.toml --data-dir b --json").json["invitations"]
     assert list(invited) == ["alice", "bob", "dan"]
 
 
 def test_before_the_founding_only_those_in_the_folders_policy_file_are_invited_to_sign() -> None:
     set_up()
-    refused = type_in(f"coordinator invite dan --folder {FOLDER}", ends=2)
-    assert refused.err.endswith(f"quorumseal coordinator invite dan --folder {FOLDER}\n")
+    refused = type_in(f"coordinator invite dan --data-dir {FOLDER}", ends=2)
+    assert refused.err.endswith(f"quorumseal coordinator invite dan --data-dir {FOLDER}\n")
     type_in("coordinator invite alice --auditor", ends=2)
     type_in("coordinator invite ada --auditor")
     policy = FOLDER / "policy.toml"

@@ -102,7 +102,7 @@ def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_i
     team.serve("new")
     for line, name in re.findall(r"quorumseal (join (\w+)@\S+)", shown):
         team.run(name, f"{line} --yes")
-    team.run("alice", f"break-glass widget@1.1 {team.build('1.1')} --why 'Fixes a hole' --yes")
+    team.run("alice", f"break-glass widget@1.1 {team.build('1.1')} --reason 'Fixes a hole' --yes")
     team.run("bob", "approve widget@1.1 --yes")
     team.run("alice", "wait widget@1.1", ends=None)
     for version, options in (("1.1", "--allow-break-glass"), ("1.0", "")):

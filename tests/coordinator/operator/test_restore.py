@@ -44,12 +44,12 @@ def execute(statement: str) -> None:
 
 
 def take_database_of(organisation: str) -> None:
-    type_in(f"coordinator init {organisation} {THREE} --folder other")
+    type_in(f"coordinator init {organisation} {THREE} --data-dir other")
     Path("other/coordinator.db").replace(DATABASE)
 
 
 def take_another_key(_: InMemoryOrg) -> None:
-    type_in(f"coordinator init acme {THREE} --folder other")
+    type_in(f"coordinator init acme {THREE} --data-dir other")
     Path("other/log.key").replace(FOLDER / "log.key")
 
 
@@ -74,7 +74,7 @@ def test_a_database_that_it_cannot_go_on_with_is_refused_with_the_command_that_h
         pass
     assert refused.value.code == code
     command = settings().folder.complete(refused.value).command
-    assert command == (helps and f"quorumseal coordinator {helps} --folder {FOLDER}")
+    assert command == (helps and f"quorumseal coordinator {helps} --data-dir {FOLDER}")
 
 
 def test_a_backup_behind_the_high_water_mark_needs_an_agents_copy(database_url: str) -> None:
@@ -82,13 +82,13 @@ def test_a_backup_behind_the_high_water_mark_needs_an_agents_copy(database_url: 
     type_in("coordinator backup monday")
     go_on_without_the_database(office)
     assert type_in("coordinator restore monday", ends=3).code == "log.rewound"
-    assert type_in("coordinator restore first.parcel", ends=3).code == "log.rewound"
-    restored = type_in(f"coordinator restore first.parcel {copy_log(office, 'copy')} monday --json").json
+    assert type_in("coordinator restore first.transfer", ends=3).code == "log.rewound"
+    restored = type_in(f"coordinator restore first.transfer {copy_log(office, 'copy')} monday --json").json
     assert (restored["entries"], restored["waits"]) == (office.state.size, True)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("file", ["backup", "first.parcel"])
+@pytest.mark.parametrize("file", ["backup", "first.transfer"])
 def test_a_log_moves_to_postgresql_and_back_and_the_settings_follow(file: str, postgresql_url: str) -> None:
     size = set_up_founded().state.size
     type_in("coordinator backup backup")
@@ -104,7 +104,7 @@ def test_a_standby_does_not_go_on_with_the_database_from_before_a_move(postgresq
     set_up_founded(f"--database {postgresql_url}")
     with closing(Storage(postgresql_url, "acme")) as former:
         assert find_rewind(former, None) is None
-        type_in("coordinator restore first.parcel --database new.db")
+        type_in("coordinator restore first.transfer --database new.db")
         assert "restored or moved" in str(find_rewind(former, None))
 
 
@@ -124,7 +124,7 @@ def test_a_log_that_another_key_signs_does_not_get_into_an_empty_database() -> N
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "words", ["backup", "first.parcel --database new.db", "first.parcel --new-log --no-status"]
+    "words", ["backup", "first.transfer --database new.db", "first.transfer --new-log --no-status"]
 )
 def test_a_running_coordinators_database_and_key_are_not_replaced(words: str) -> None:
     set_up_founded()
@@ -141,20 +141,20 @@ def test_a_running_coordinators_database_and_key_are_not_replaced(words: str) ->
     [
         ("missing", "usage.file"),
         (f"{FOLDER}/coordinator.toml", "backup.unusable"),
-        ("first.parcel --address a.example", "usage.arguments"),
-        ("first.parcel --folder empty", "usage.settings"),
-        ("first.parcel others", "usage.arguments"),
+        ("first.transfer --address a.example", "usage.arguments"),
+        ("first.transfer --data-dir empty", "usage.settings"),
+        ("first.transfer others", "usage.arguments"),
         ("others others", "usage.arguments"),
         ("others", "coordinator.other_organisation"),
-        ("others --new-log --no-status --folder empty", "backup.unusable"),
-        ("cut --new-log --no-status --folder empty", "parcel.damaged"),
+        ("others --new-log --no-status --data-dir empty", "backup.unusable"),
+        ("cut --new-log --no-status --data-dir empty", "parcel.damaged"),
     ],
 )
 def test_a_refused_restore_changes_nothing(words: str, code: str) -> None:
     size = set_up_founded().state.size
-    type_in(f"coordinator init other {THREE} --folder other")
-    type_in("coordinator backup others --folder other")
-    Path("cut").write_bytes(Path("first.parcel").read_bytes()[:-3])
+    type_in(f"coordinator init other {THREE} --data-dir other")
+    type_in("coordinator backup others --data-dir other")
+    Path("cut").write_bytes(Path("first.transfer").read_bytes()[:-3])
     assert f"[{code}]" in type_in(f"coordinator restore {words}", ends=None).err
     assert (entries(), Path("empty").exists()) == (size, False)
 
@@ -166,9 +166,9 @@ def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_folder_le
         go_on_without_the_database(set_up_founded())
         (FOLDER / "log.key").unlink()
     else:
-        copy_log(office_of_yesterday(), "first.parcel")
+        copy_log(office_of_yesterday(), "first.transfer")
     place = "" if is_folder_left else "--listen 127.0.0.1:0"
-    lines = type_in(f"coordinator restore first.parcel --new-log --no-status {place} --json").json[
+    lines = type_in(f"coordinator restore first.transfer --new-log --no-status {place} --json").json[
         "invitations"
     ]
     assert list(lines) == ["alice", "bob", "carol", "dan", "rita", "ci"]
@@ -182,4 +182,4 @@ def test_a_copy_is_restored_beside_a_coordinator_that_hangs(monkeypatch: pytest.
     monkeypatch.setattr("coordinator.server.monitoring_server._MAX_SECONDS", 0.01)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         (FOLDER / "health-address").write_text(f"127.0.0.1:{silent.getsockname()[1]}")
-        assert "quorumseal doctor" in type_in(f"coordinator restore {copy_log(office, 'log.parcel')}").text
+        assert "quorumseal doctor" in type_in(f"coordinator restore {copy_log(office, 'log.transfer')}").text

@@ -17,7 +17,7 @@ def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(team: ProcessOrg,
     pages = free_address()
     team.found({"alice": "engineering", "bob": "security"}).stop()
     with (team.machine(OPERATOR) / "quorumseal-coordinator" / "coordinator.toml").open("a") as settings:
-        settings.write(f'[pages]\nlisten = "{pages}"\nurl = "http://{pages}"\napproval_page = "{PAGE}"\n')
+        settings.write(f'[dashboard]\nlisten = "{pages}"\nurl = "http://{pages}"\napproval_page = "{PAGE}"\n')
     team.serve()
     link = team.run(OPERATOR, "coordinator invite pia --phone --json").json["invitation"]
     phone = PhoneBrowser(chromium, f"http://{pages}")
@@ -32,7 +32,7 @@ def test_three_taps_lead_from_a_link_to_a_bundle_that_verifies(team: ProcessOrg,
         assert f"{key} (passkey at {PAGE})" in added.text
         team.sign_proposal("bob")
 
-        started = team.run("alice", f"start widget@1.0 {team.build('1.0')} --yes --json").json
+        started = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes --json").json
         before = phone.signatures
         phone.open(f"{PAGE}/#{started['record']['main'][7:]}/pia")  # one: the link
         phone.tap("Approve", "waits for a witness")  # two: the button

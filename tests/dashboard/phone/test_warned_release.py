@@ -19,7 +19,7 @@ from tests.notifications.harness import MailReceiver, mail_receiver
 pytestmark = pytest.mark.slow
 
 SETTINGS = """
-[pages]
+[dashboard]
 listen = "{pages}"
 url = "http://{pages}"
 behind_sign_in = true
@@ -34,7 +34,7 @@ to.bob = "bob@acme.example"
 to.pia = "pia@acme.example"
 """
 CODES = ["install-script", "tests-failed"]
-DESPITE = f"--despite {','.join(CODES)} --yes --why"
+DESPITE = f"--accept-warnings {','.join(CODES)} --yes --reason"
 FOUND = ("postinstall: node setup.js", "The tests did not pass", "rejects an expired certificate")
 KINDS = ("a new script runs at installation", "a test failed")
 """A mail names only these."""
@@ -78,7 +78,7 @@ def test_every_view_names_both_warnings_and_who_approved_despite_them(
         for name in ("alice", "bob"):
             (team.machine(name) / "widget.tgz").write_bytes(package("1.0", postinstall="node setup.js"))
         (team.machine("alice") / "tests.xml").write_bytes(junit(411, "rejects an expired certificate"))
-        line = f"start widget@1.0 widget.tgz --evidence tests.xml {DESPITE} 'All green.'"
+        line = f"request widget@1.0 widget.tgz --evidence tests.xml {DESPITE} 'All green.'"
         assert_says(team.run("alice", line).text, *FOUND, "approved it, despite 2 warnings")
 
         asked = mail_to("pia", receiver, "Decide on widget 1.0")

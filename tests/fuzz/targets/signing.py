@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The tar that ``release-key sign --by`` gets, without its confined process."""
+"""The tar that ``release-key sign --script`` gets, without its confined process."""
 
 import io
 from contextlib import suppress

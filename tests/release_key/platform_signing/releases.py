@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An organisation releases what a workshop has built, and ``release-key sign --by`` is asked for it."""
+"""An organisation releases what a workshop has built, and ``release-key sign --script`` is asked for it."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -48,7 +48,7 @@ class Releases:
         assert answer.exit == 0, answer.text + (self.folder / "quorumseal-release-key/signed.log").read_text()
         assert len(self._take_started()) == len(self.artifacts)
         self.workshop.run("tar -x -f answer.tar -C signed")
-        self.workshop.run("quorumseal verify signed --signed-copies --trust trust.json --version 1.0")
+        self.workshop.run("quorumseal verify signed --platform-signed --trust trust.json --version 1.0")
 
     def check_refusals(self) -> None:
         """It ends with the revocation, so sign first."""
@@ -71,7 +71,7 @@ class Releases:
         (self.folder / "status.json").write_bytes(self.office.status_file())
         return self.workshop.attempt(
             f"tar -c --sort=name widget@1.0.quorumseal.json status.json -C {files} . |"
-            " quorumseal release-key sign quorumseal-release-key --by ./noting >answer.tar"
+            " quorumseal release-key sign quorumseal-release-key --script ./noting >answer.tar"
         )
 
     def _check_refused(self, code: str, bundle: bytes, files: str = "dist") -> None:

@@ -50,7 +50,7 @@ class Reader:
                 self.team.sign_proposal("bob")
             elif re.fullmatch(r"\w+='.*'", line):
                 self._variables += f"{line}\n"
-            elif line.startswith("quorumseal start"):
+            elif line.startswith("quorumseal request"):
                 self._release(line)
             else:
                 shown = self.workshop.run(
@@ -71,8 +71,8 @@ class Reader:
     def _release(self, line: str) -> None:
         """A first program brings warnings, and an rpm an alarm; the screen says how to go on."""
         asked = self.workshop.attempt(f"{line} --yes")
-        despite = asked.err.partition(" --yes --despite")[2].strip() if asked.exit else ""
-        options = f"--yes --despite {despite}" if despite else "--yes"
+        despite = asked.err.partition(" --yes --accept-warnings")[2].strip() if asked.exit else ""
+        options = f"--yes --accept-warnings {despite}" if despite else "--yes"
         options = options.replace("TEXT", "'I have built it myself, from the tag.'")
         if asked.exit:
             self.workshop.run(f"{line} {options}")
@@ -87,8 +87,8 @@ class Reader:
         for lines in builds:
             self.workshop.run(lines, "build")
         commands = [each for block in commands_of(page) for each in block]
-        if not any(each.startswith("quorumseal start") for each in commands):
-            self.type("quorumseal start widget@1.0 dist")
+        if not any(each.startswith("quorumseal request") for each in commands):
+            self.type("quorumseal request widget@1.0 dist")
         self.type(*commands)
 
 
@@ -106,7 +106,7 @@ def test_a_newcomer_gets_a_signed_exe_out_of_an_approved_release_in_seven_comman
     assert len(signing) == 7
     with reading("osslsigncode openssl") as alice:
         (alice.folder / "dist/widget.exe").write_bytes(windows_program())
-        alice.type("quorumseal start widget@1.0 dist", *signing, *checking)
+        alice.type("quorumseal request widget@1.0 dist", *signing, *checking)
 
 
 @deep

@@ -142,7 +142,7 @@ def test_a_key_is_handed_on_after_enough_agreed_and_nobody_brings_the_old_shares
     for name in ("alice", "dan"):
         site.kept(name).agree(site.office.state.policy, MADE)
     site.work_until(
-        lambda: "bob and carol: no release-key hand-on yet" in site.troubles.get("new holders", "")
+        lambda: "bob and carol: no release-key reshare yet" in site.troubles.get("new holders", "")
     )
     for name in ("bob", "carol"):
         site.kept(name).agree(site.office.state.policy, MADE)

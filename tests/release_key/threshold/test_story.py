@@ -28,17 +28,17 @@ def test_a_key_that_no_machine_has_signs_and_is_handed_on(tmp_path: Path) -> Non
     with gather(tmp_path) as team:
         team.found()
         agents = {name: team.spawn(name, "agent run") for name in ("alice", "bob", "carol")}
-        team.run("alice", "release-key create --product widget --holders alice,bob --needed 2 --yes")
+        team.run("alice", "release-key create --product widget --holders alice,bob --threshold 2 --yes")
         assert "each has signed that they made it together" in team.sign_proposal("bob").text
         team.release("1.0")
         key = fetch_signed(team, "1.0")
 
-        team.run("alice", "release-key hand-on --holders bob,carol --yes")
+        team.run("alice", "release-key reshare --holders bob,carol --yes")
         team.sign_proposal("bob")
-        assert team.run("carol", "release-key hand-on --yes", ends=3).code == "shares.none"
-        assert team.run("alice", "release-key hand-on", ends=2).code == "usage.no_terminal"
+        assert team.run("carol", "release-key reshare --yes", ends=3).code == "shares.none"
+        assert team.run("alice", "release-key reshare", ends=2).code == "usage.no_terminal"
         for name in ("alice", "bob"):
-            assert "Joining: carol (agent SHA256:" in team.run(name, "release-key hand-on --yes").text
+            assert "Joining: carol (agent SHA256:" in team.run(name, "release-key reshare --yes").text
         while (team.machine("alice") / ".quorumseal" / "key-shares.json").exists():
             time.sleep(0.1)
         agents["alice"].terminate()

@@ -16,7 +16,7 @@ PAST_ITS_END: Final = timedelta(days=3, hours=1)
 
 
 def break_glass(team: ProcessOrg, version: str) -> None:
-    team.run("alice", f"break-glass widget@{version} {team.build(version)} --why 'Logins fail.' --yes")
+    team.run("alice", f"break-glass widget@{version} {team.build(version)} --reason 'Logins fail.' --yes")
     assert "unless somebody vetoes" in team.run("bob", f"approve widget@{version} --yes").text
 
 
@@ -24,7 +24,7 @@ def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_rati
     team: ProcessOrg,
 ) -> None:
     break_glass(team.found(), "1.0")
-    team.run("carol", "reject widget@1.0 --why 'It makes it worse.' --yes")
+    team.run("carol", "reject widget@1.0 --reason 'It makes it worse.' --yes")
     break_glass(team, "1.1")
     assert team.run("alice", "fetch widget@1.1", ends=5).code == "release.waiting"
 
@@ -42,9 +42,9 @@ def test_a_break_glass_goes_out_unless_it_is_vetoed_and_lapses_unless_it_is_rati
     lapsed = team.verify("1.1", "--allow-break-glass")  # with nothing but the files that they had
     assert (lapsed.exit, lapsed.code) == (4, "release.lapsed")
     assert "has lapsed" in team.run("alice", "wait widget@1.1", ends=4).text
-    again = f"break-glass widget@1.2 {team.build('1.2')} --why 'Logins fail again.' --yes"
+    again = f"break-glass widget@1.2 {team.build('1.2')} --reason 'Logins fail again.' --yes"
     assert "quorumseal report widget@1.1" in team.run("alice", again, ends=3).text
-    team.run("alice", "report widget@1.1 --why 'A certificate had expired.' --yes")
+    team.run("alice", "report widget@1.1 --reason 'A certificate had expired.' --yes")
     team.run("alice", again)
 
 
@@ -55,8 +55,8 @@ def test_a_ratified_break_glass_is_a_release_like_any_other(team: ProcessOrg) ->
     assert {step["do"] for step in owed} == {"report", "ratify"}
     team.publish("widget@1.0")
 
-    team.run("bob", "report widget@1.0 --why 'A certificate had expired.' --yes")
-    team.run("alice", "start widget@1.0 --yes")
+    team.run("bob", "report widget@1.0 --reason 'A certificate had expired.' --yes")
+    team.run("alice", "request widget@1.0 --yes")
     verdict = team.run("bob", "approve widget@1.0 --yes --json").json["record"]["verdict"]
     assert verdict["condition"] == "provisional"
     assert "A certificate had expired." in team.run("carol", "approve widget@1.0 --yes").text
@@ -68,4 +68,4 @@ def test_a_ratified_break_glass_is_a_release_like_any_other(team: ProcessOrg) ->
     team.publish("widget@1.0")  # beside the bundle that has lapsed
     verified = team.verify("1.0", "--json")
     assert (verified.exit, verified.json["provisional"]) == (0, False)
-    assert verified.json["seats"]["release"] == ["carol"]
+    assert verified.json["approvals"]["release"] == ["carol"]

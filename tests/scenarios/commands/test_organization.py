@@ -26,7 +26,7 @@ def test_a_newcomer_takes_a_leavers_place_and_consumers_keep_their_trust_file(te
     team.found().release("1.0")
     line = team.run(OPERATOR, "coordinator invite dave --json").json["invitation"]
     joined = team.run("dave", f"join {line} {PLAIN} --json").json
-    assert team.run("dave", f"start widget@1.1 {team.build('1.1')} --yes", ends=3).code == "key.unlisted"
+    assert team.run("dave", f"request widget@1.1 {team.build('1.1')} --yes", ends=3).code == "key.unlisted"
     assert (
         joined["key"] in team.run("alice", f"policy edit --add dave=release --key {joined['key']} --yes").text
     )
@@ -42,7 +42,7 @@ def test_a_newcomer_takes_a_leavers_place_and_consumers_keep_their_trust_file(te
     for version in ("1.2", "1.1", "1.0"):
         team.publish(f"widget@{version}")
         assert team.verify(version).exit == 0
-    people = team.run("alice", "audit ask people --json").json["rows"]
+    people = team.run("alice", "audit query people --json").json["rows"]
     assert [each["name"] for each in people if each["until"]] == ["dave"]
 
 
@@ -68,7 +68,7 @@ def test_members_are_told_of_a_policys_near_end_and_renew_it_for_a_year(team: Pr
 def test_an_expired_policy_releases_nothing_until_it_is_renewed_across_an_air_gap(team: ProcessOrg) -> None:
     file, stick = team.found().build("1.0"), team.machine("stick")
     skip_time(team, timedelta(days=400))
-    for line in (f"start widget@1.0 {file} --yes", f"break-glass widget@1.0 {file} --why Fire --yes"):
+    for line in (f"request widget@1.0 {file} --yes", f"break-glass widget@1.0 {file} --reason Fire --yes"):
         assert team.run("alice", line, ends=3).code == "policy.expired"
     assert team.run("bob", "list").text.endswith("The root must renew it: quorumseal policy edit --renew")
 
@@ -91,9 +91,9 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     for version in ("1.0", "1.1", "1.2"):
         team.publish(f"widget@{version}")
 
-    team.run("alice", "key block carol --why 'Left on a train' --yes")
+    team.run("alice", "key block carol --reason 'Left on a train' --yes")
     [line] = re.findall("quorumseal join .*", team.run("bob", "key block carol --yes").out)
-    asked = team.run("alice", "revoke widget@1.2 --why 'In doubt' --yes")
+    asked = team.run("alice", "revoke widget@1.2 --reason 'In doubt' --yes")
     assert "! widget 1.2 is still published" in asked.text
     assert asked.text.endswith("Call bob to run: quorumseal approve widget@1.2")
     revoked, sign = team.run("bob", "approve widget@1.2 --yes"), "quorumseal policy sign --since TIME"
@@ -108,15 +108,15 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     [new] = re.findall(r"your key (\S+)", joined.text)
     team.run("alice", f"policy sign --since {theft} --key {new} --yes")
     signed = team.sign_proposal("bob")
-    assert signed.text.endswith("quorumseal start --again")
+    assert signed.text.endswith("quorumseal request --reapprove")
     give_status(team, signed)
 
-    assert team.run("carol", "hold widget@1.0 --why Mine --yes", ends=3).code == "caller.unknown"
+    assert team.run("carol", "hold widget@1.0 --reason Mine --yes", ends=3).code == "caller.unknown"
     assert team.verify("1.1").code == "release.revoked_key"
-    team.run("alice", "start --again --yes")
+    team.run("alice", "request --reapprove --yes")
     team.build("1.1")  # for the new laptop
     for name in ("bob", "carol-new"):
-        team.run(name, "approve --again --yes")
+        team.run(name, "approve --reapprove --yes")
     team.publish("widget@1.1")
     assert [team.verify(each).exit for each in ("1.0", "1.1", "1.2")] == [0, 0, 4]
 
@@ -125,7 +125,7 @@ def test_a_stolen_laptop_takes_seven_commands_and_the_audit_says_whose_it_was(te
     assert (lost["owner"], lost["blockers"], lost["why"]) == ("carol", ["alice", "bob"], "Left on a train")
     assert (lost["rested_on_it"], lost["approved_again"]) == (["widget@1.1", "widget@1.2"], ["widget@1.1"])
     assert (lost["still_void"], found["breaches"]) == ([], [])
-    rows = team.run("bob", "audit ask signed carol --json").json["rows"]
+    rows = team.run("bob", "audit query signed carol --json").json["rows"]
     assert [(each["release"], each["key"] in lost["keys"]) for each in rows if each["release"]] == [
         ("widget@1.0", True),
         ("widget@1.1", True),

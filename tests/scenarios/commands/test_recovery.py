@@ -34,7 +34,7 @@ from tests.harness.unchecked_log import UncheckedLog
 pytestmark = pytest.mark.slow
 
 TWO_OUTSIDE_THE_ROOT = """
-organisation = "acme"
+organization = "acme"
 [people]
 alice = ["engineering"]
 bob = ["security"]
@@ -75,7 +75,7 @@ def test_the_root_recovers_after_two_members_block_all_of_it(team: ProcessOrg) -
     for victim in "alice", "bob", "carol":
         for colluder in "mallory", "trudy":
             team.run(colluder, f"key block {victim} --yes")
-    assert team.run("alice", "hold widget@1.0 --why doubt --yes", ends=3).code == "key.blocked"
+    assert team.run("alice", "hold widget@1.0 --reason doubt --yes", ends=3).code == "key.blocked"
     unblock = "--unblock alice --unblock bob --unblock carol"
     assert f"quorumseal policy edit {unblock}" in team.run("alice", "policy show").text
 

@@ -32,7 +32,7 @@ def test_three_people_in_three_roles_release_a_file_that_verifies(acme: ProcessO
     acme.publish("widget@1.0")
     verified = acme.verify("1.0", "--json")
     assert (verified.exit, verified.json["provisional"]) == (0, False)
-    assert verified.json["seats"] == {role: [name] for name, role in THREE.items()}
+    assert verified.json["approvals"] == {role: [name] for name, role in THREE.items()}
 
     # What the coordinator publishes by itself does as well, and consumers need no coordinator.
     acme.stop()
@@ -46,12 +46,12 @@ def test_three_people_in_three_roles_release_a_file_that_verifies(acme: ProcessO
 
 def test_a_request_is_rejected_cancelled_or_superseded_and_its_approvals_are_lost(acme: ProcessOrg) -> None:
     acme.release("1.0", approvers="")
-    acme.run("bob", "reject widget@1.0 --why 'It loses rows.' --yes")
+    acme.run("bob", "reject widget@1.0 --reason 'It loses rows.' --yes")
     assert "rejected by bob" in acme.run("carol", "approve widget@1.0 --yes", ends=3).text
     assert acme.run("alice", "fetch widget@1.0", ends=3).code == "ceremony.vetoed"
 
     acme.release("1.1", approvers="bob")
-    mended = f"start widget@1.1 {acme.build('1.1', 'mended')} --yes"
+    mended = f"request widget@1.1 {acme.build('1.1', 'mended')} --yes"
     assert "--supersede" in acme.run("alice", mended, ends=3).text
     acme.run("alice", f"{mended} --supersede")
     first, second = acme.run("carol", "approve widget@1.1 --yes --json").json["record"]["requests"]
@@ -68,9 +68,9 @@ def test_a_request_is_rejected_cancelled_or_superseded_and_its_approvals_are_los
 
 
 def test_a_request_expires_unless_it_was_extended(acme: ProcessOrg) -> None:
-    acme.run("alice", f"start widget@1.0 {acme.build('1.0')} --deadline 3m --yes")
+    acme.run("alice", f"request widget@1.0 {acme.build('1.0')} --deadline 3m --yes")
     acme.run("alice", "extend widget@1.0 --deadline 12h --yes")
-    acme.run("alice", f"start widget@1.1 {acme.build('1.1')} --deadline 3m --yes")
+    acme.run("alice", f"request widget@1.1 {acme.build('1.1')} --deadline 3m --yes")
 
     skip_time(acme, timedelta(minutes=4))
 

@@ -24,7 +24,7 @@ def verified(team: ProcessOrg) -> tuple[int, str | None]:
 
 
 def test_a_hold_needs_two_people_and_ends_by_itself(acme: ProcessOrg) -> None:
-    acme.run("bob", "hold widget@1.0 --why 'We look into a report.' --yes")
+    acme.run("bob", "hold widget@1.0 --reason 'We look into a report.' --yes")
     acme.publish("--status")
     assert verified(acme) == (0, None)
 
@@ -43,7 +43,7 @@ def test_a_hold_needs_two_people_and_ends_by_itself(acme: ProcessOrg) -> None:
 def test_what_is_revoked_never_verifies_again_and_nobody_calls_it_published(acme: ProcessOrg) -> None:
     status = acme.machine("consumer") / "status.json"
     before = status.read_bytes()
-    acme.run("bob", "revoke widget@1.0 --why 'It deletes the cache.' --yes")
+    acme.run("bob", "revoke widget@1.0 --reason 'It deletes the cache.' --yes")
     approved = acme.run("carol", "approve widget@1.0 --yes").text.partition("You approved")[2]
     answers = [
         acme.run("alice", "list"),  # her machine last saw it published
@@ -61,5 +61,5 @@ def test_what_is_revoked_never_verifies_again_and_nobody_calls_it_published(acme
     status.write_bytes(before)  # a mirror that is behind, or lies, cannot undo what they kept
     assert verified(acme) == (4, "release.revoked")
 
-    renamed = acme.run("alice", "start widget@1.1 widget-1.0.tar.gz --yes", ends=None)
+    renamed = acme.run("alice", "request widget@1.1 widget-1.0.tar.gz --yes", ends=None)
     assert (renamed.exit, renamed.code) == (4, "release.revoked")

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.slow
 
 def test_an_approval_and_an_audit_need_only_files(team: ProcessOrg) -> None:
     team.found()
-    team.run("alice", f"start widget@1.0 {team.build('1.0')} --why 'Fixes the parser' --yes")
+    team.run("alice", f"request widget@1.0 {team.build('1.0')} --reason 'Fixes the parser' --yes")
     team.run("bob", "approve widget@1.0 --yes")
     parcel = team.carry_log("alice", "carol")
     team.stop()
@@ -39,11 +39,11 @@ def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replace
     team.stop()
     vouch_for(shutil.copytree(team.machine(OPERATOR), team.folder / "twin") / FOLDER / "coordinator.db")
     team.serve()
-    team.run("alice", f"start widget@1.1 {team.build('1.1')} --yes")
+    team.run("alice", f"request widget@1.1 {team.build('1.1')} --yes")
     honest = team.carry_log("alice", "consumer")
     team.stop()
     team.serve("twin")
-    team.run("bob", f"start widget@1.1 {team.build('1.1', 'with a back door')} --yes")
+    team.run("bob", f"request widget@1.1 {team.build('1.1', 'with a back door')} --yes")
     other = team.carry_log("bob", "consumer")
 
     assert team.run("alice", "approve widget@1.1 --yes", ends=3).code == "log.fork"

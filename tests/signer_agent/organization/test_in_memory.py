@@ -33,4 +33,4 @@ def test_an_edited_policy_is_said_to_be_kept_when_the_coordinator_is_away(
 
 @pytest.mark.parametrize("why", ["TEXT", "\N{RIGHT-TO-LEFT OVERRIDE}lost"])
 def test_the_reason_of_a_block_is_read_like_any_other(people: CliOrg, why: str) -> None:
-    assert people.refused("alice", f"key block dan --why {why} --yes", ends=2).code == "usage.arguments"
+    assert people.refused("alice", f"key block dan --reason {why} --yes", ends=2).code == "usage.arguments"

@@ -57,7 +57,7 @@ def test_a_founder_signs_by_an_ssh_agent_and_joins_though_nothing_starts_at_logi
         joined = team.run("alice", f"join {lines['alice']} --at-login --yes").text
         team.finish(bob)
     assert "failed. Start it yourself: quorumseal agent run" in joined
-    gone = team.run("alice", f"start widget@1.0 {team.build('1.0')} --yes", ends=None)
+    gone = team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes", ends=None)
     assert "No ssh-agent" in gone.text
 
 
@@ -142,11 +142,11 @@ def test_nobody_signs_a_new_log_that_lacks_entries_until_their_copy_is_restored(
     for line in (f"join {lines['bob']} --yes", "policy sign --yes"):
         refused = team.run("bob", line, ends=3)
         assert refused.code == "log.behind"
-        assert refused.text.endswith("from your copy: [log.behind] quorumseal fetch --log log.parcel")
-    team.run("bob", "fetch --log log.parcel")
-    team.give("next", team.machine("bob") / "log.parcel")
+        assert refused.text.endswith("from your copy: [log.behind] quorumseal fetch --log log.transfer")
+    team.run("bob", "fetch --log log.transfer")
+    team.give("next", team.machine("bob") / "log.transfer")
     team.stop("next")
-    lines = team.run("next", "coordinator restore log.parcel --new-log --no-status --json").json[
+    lines = team.run("next", "coordinator restore log.transfer --new-log --no-status --json").json[
         "invitations"
     ]
     team.serve("next")

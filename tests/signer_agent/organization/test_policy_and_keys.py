@@ -30,7 +30,7 @@ def test_a_policy_is_edited_checked_and_active_at_once(team: ProcessOrg) -> None
     team.environment = {"VISUAL": "sed -i s/3bd/soon/"}
     assert "Your text is kept" in team.run("bob", "policy edit --yes", ends=3).text
     team.environment = {"VISUAL": "sed -i s/3bd/5bd/"}
-    team.run("alice", f"start widget@1.0 {team.build('1.0')} --yes")
+    team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
     longer = team.run("bob", "policy edit --yes --json").json["proposal"]
     team.run("alice", "policy edit policy.toml --yes")
     assert team.run("carol", "policy sign --yes", ends=3).code == "proposal.several"
@@ -48,7 +48,7 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
         team.run(member, "list")
     theft = datetime.now(UTC).isoformat()
     team.release("1.1")
-    first = team.run("alice", "key block carol --why stolen --yes --json").json
+    first = team.run("alice", "key block carol --reason stolen --yes --json").json
     assert (first["blocked"], first["invitation"]) == (False, None)
     assert "takes a second person" in team.run("alice", "key block carol").text
     thiefs = team.run("carol", "key rotate --no-passphrase --yes --json").json["key"]

@@ -15,7 +15,7 @@ from tests.harness.documents import ARTIFACT, DAY, GOOD, names, need, rule, subj
 from tests.harness.in_memory_org import ASKERS, QUORUM
 from tests.harness.web import page, serving
 
-START, APPROVE = f"start widget@1.0 {ARTIFACT} --yes", "approve widget@1.0"
+START, APPROVE = f"request widget@1.0 {ARTIFACT} --yes", "approve widget@1.0"
 CHECKED = (
     rule("release", (need("engineering"), need("security", 1, "scan")), ASKERS, waivable=names("scan")),
 )
@@ -61,7 +61,7 @@ def test_anything_but_yes_signs_nothing(people: CliOrg, typed: list[str], ends: 
 def test_other_bytes_are_never_approved_and_lead_to_a_rejection(people: CliOrg) -> None:
     people.run("rita", START)
     people.build(b"evil")
-    answer = people.refused("carol", f"{APPROVE} --yes --despite other-bytes,files-missing --why Trust")
+    answer = people.refused("carol", f"{APPROVE} --yes --accept-warnings other-bytes,files-missing --reason Trust")
     assert answer.code == "artifact.other"
     assert (
         "You vetoed"
@@ -76,14 +76,14 @@ def test_files_that_are_not_at_hand_must_be_named_as_missing_even_at_a_terminal(
     assert answer.code == people.refused("alice", APPROVE).code == "review.warnings"
     assert "despite 1 warning" in people.paste("alice", answer).text
     people.build(GOOD)
-    assert "--despite colleague-warned" in people.refused("carol", f"{APPROVE} --yes").text
+    assert "--accept-warnings colleague-warned" in people.refused("carol", f"{APPROVE} --yes").text
 
 
 def test_an_alarm_needs_a_reason_which_colleagues_read(people: CliOrg) -> None:
-    people.run("rita", f"{START} --why Urgent")
+    people.run("rita", f"{START} --reason Urgent")
     people.link.attachments.clear()
-    answer = people.refused("alice", f"{APPROVE} --yes --despite reason-missing")
-    assert answer.err.endswith("--why TEXT\n")
+    answer = people.refused("alice", f"{APPROVE} --yes --accept-warnings reason-missing")
+    assert answer.err.endswith("--reason TEXT\n")
     people.refused("alice", APPROVE, "yes", "")
     people.run("alice", APPROVE, "yes", "rita told me")
     assert "rita told me" in people.run("carol", "review widget@1.0").out
@@ -180,7 +180,7 @@ def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("scanner",))
     people.office.ask(artifacts=(subject(), subject("other", b"other")))
-    assert people.refused("alice", f"{APPROVE} --yes --despite files-missing").code == "review.checks"
+    assert people.refused("alice", f"{APPROVE} --yes --accept-warnings files-missing").code == "review.checks"
     people.build(b"other", "other")
     seen = people.run("alice", f"{APPROVE} --yes --json").json["findings"][-1]
     assert (seen["says"], approval_of(people).checks) == (GOOD.decode(), names("scan"))
@@ -194,7 +194,7 @@ def test_who_silences_an_inspector_gets_an_alarm_and_none_of_its_checks(
 ) -> None:
     monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("missing",))
     people.office.ask()
-    despite = "--despite inspector-failed --why Read."
+    despite = "--accept-warnings inspector-failed --reason Read."
     refused = people.refused("alice", f"{APPROVE} --yes --check tests {despite}")
     assert (refused.code, "no inspector has made the check tests" in refused.text) == ("review.checks", True)
     assert people.refused("carol", f"{APPROVE} --yes").code == "review.warnings"
@@ -235,28 +235,28 @@ def test_evidence_is_saved_under_harmless_names_in_a_new_folder(people: CliOrg) 
 
 def test_a_rejection_says_whether_it_ends_the_request_and_is_final(people: CliOrg) -> None:
     people.run("rita", START)
-    assert "You have no veto" in people.run("alice", "reject widget@1.0 --why Flaky --yes").text
-    people.refused("alice", "reject widget@1.0 --why Flaky --yes", ends=0)
+    assert "You have no veto" in people.run("alice", "reject widget@1.0 --reason Flaky --yes").text
+    people.refused("alice", "reject widget@1.0 --reason Flaky --yes", ends=0)
     assert people.refused("alice", f"{APPROVE} --yes").code == "decision.final"
-    assert "--despite rejected" in people.refused("bob", f"{APPROVE} --yes").text
+    assert "--accept-warnings rejected" in people.refused("bob", f"{APPROVE} --yes").text
 
 
 def test_a_break_glass_waits_out_its_window_in_which_one_no_ends_it(people: CliOrg) -> None:
-    people.run("alice", f"break-glass widget@1.0 {ARTIFACT} --why Down --yes")
+    people.run("alice", f"break-glass widget@1.0 {ARTIFACT} --reason Down --yes")
     assert "unless somebody vetoes" in people.run("carol", f"{APPROVE} --yes").text
-    people.run("bob", "reject widget@1.0 --why 'It is not down' --yes")
+    people.run("bob", "reject widget@1.0 --reason 'It is not down' --yes")
     people.run("alice", "wait widget@1.0", ends=3)
 
 
 def test_an_air_gapped_approval_counts_once_anybody_has_sent_it(people: CliOrg) -> None:
-    people.run("rita", f"{START} --why Urgent")
-    people.run("rita", "fetch --log log.parcel")
-    line = f"{APPROVE} --yes --from log.parcel --out signed.parcel"
+    people.run("rita", f"{START} --reason Urgent")
+    people.run("rita", "fetch --log log.transfer")
+    line = f"{APPROVE} --yes --from log.transfer --out signed.transfer"
     answer = people.refused("alice", line, ends=0)
     assert "already approved" in people.refused("alice", line, ends=0).text
     assert people.signers() == []
     people.paste("rita", answer)
     assert people.signers() == ["alice"]
-    people.run("dan", "reject widget@1.0 --why No --yes --from log.parcel --out late.parcel")
+    people.run("dan", "reject widget@1.0 --reason No --yes --from log.transfer --out late.transfer")
     people.run("carol", f"{APPROVE} --yes")
-    assert "did not arrive" in people.run("rita", "submit late.parcel", ends=3).text
+    assert "did not arrive" in people.run("rita", "submit late.transfer", ends=3).text

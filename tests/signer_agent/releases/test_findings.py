@@ -64,7 +64,7 @@ def test_a_rejection_of_the_version_is_a_warning_and_a_cancellation_is_none(peop
 
 
 def test_an_approval_without_its_findings_is_an_alarm(people: CliOrg) -> None:
-    people.run("rita", f"start widget@1.0 {ARTIFACT} --yes")
+    people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     people.run("alice", "approve widget@1.0 --yes")
     people.link.attachments.clear()
     assert found(people) == "alarm:findings-missing"

@@ -70,7 +70,7 @@ def test_without_the_coordinator_they_say_so_and_only_wait_cannot_tell(people: C
     people.office.release()
     assert people.run("bob", "show widget@1.0 --json").json["current"]
     people.link.is_down = True
-    for line in ("list", "show widget@1.0", "review widget@1.0", "fetch --log log.parcel"):
+    for line in ("list", "show widget@1.0", "review widget@1.0", "fetch --log log.transfer"):
         assert "knows the log only up to" in people.run("bob", line).err
     assert not people.run("bob", "list --json").json["current"]
     people.run("bob", "wait widget@1.0 --timeout 0", ends=7)
@@ -164,5 +164,5 @@ def test_join_with_a_code_signs_no_new_log_that_has_another(people: CliOrg) -> N
 
 
 def test_fetch_makes_the_folder_for_a_copy_of_the_log_too(people: CliOrg) -> None:
-    people.run("bob", "fetch --log log.parcel --to stick")
-    assert (people.folder / "stick" / "log.parcel").is_file()
+    people.run("bob", "fetch --log log.transfer --to stick")
+    assert (people.folder / "stick" / "log.transfer").is_file()

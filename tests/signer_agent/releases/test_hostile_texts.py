@@ -40,10 +40,10 @@ def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: CliOrg)
         "review widget@1.0 --download --evidence-to saved": 0,
         "approve widget@1.0 --yes": 3,
         "approve widget@1.0 other --yes": 3,
-        "reject widget@1.0 --why No --yes": 0,
+        "reject widget@1.0 --reason No --yes": 0,
     }
     answers = [people.run("alice", line, ends=ends) for line, ends in commands.items()]
-    answers += [people.run("alice", f"audit ask {each}") for each in ("releases", "approvals")]
+    answers += [people.run("alice", f"audit query {each}") for each in ("releases", "approvals")]
     lines = [line for each in answers for line in (each.out + each.err).split("\n")]
     assert all(line.isprintable() for line in lines)
     forged = [line.strip() for line in lines if "FORGED" in line]

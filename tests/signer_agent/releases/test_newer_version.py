@@ -21,11 +21,11 @@ pytestmark = pytest.mark.slow
 @pytest.mark.parametrize(
     ("who", "command"),
     [
-        ("rita", f"start widget@3.0 {ARTIFACT}"),
-        ("rita", f"break-glass widget@3.0 {ARTIFACT} --why Urgent."),
-        ("rita", "revoke widget@0.9 --why Broken."),
+        ("rita", f"request widget@3.0 {ARTIFACT}"),
+        ("rita", f"break-glass widget@3.0 {ARTIFACT} --reason Urgent."),
+        ("rita", "revoke widget@0.9 --reason Broken."),
         ("rita", "extend widget@1.0 --deadline 1d"),
-        ("alice", "approve widget@1.0 --despite notes-unreadable --why Hurry."),
+        ("alice", "approve widget@1.0 --accept-warnings notes-unreadable --reason Hurry."),
         ("alice", "policy edit --renew"),
         ("alice", "policy sign"),
     ],
@@ -46,10 +46,10 @@ def test_reading_and_emergency_commands_still_work(people: CliOrg) -> None:
     assert "cannot read the policy's settings" in people.run("carol", "list").text
     assert "This version cannot read them" in people.run("carol", "policy show").text
     assert "this review is incomplete" in people.run("carol", "review widget@1.0").text
-    people.run("carol", "reject widget@1.0 --why Unknown. --yes")
+    people.run("carol", "reject widget@1.0 --reason Unknown. --yes")
     assert people.cases()[-1].ending is EndReason.REJECTED
 
-    people.run("rita", "hold widget@0.9 --why Suspicious. --yes")
+    people.run("rita", "hold widget@0.9 --reason Suspicious. --yes")
     for name in ("alice", "carol"):
         people.run(name, "approve widget@0.9 --yes")
     assert people.cases("0.9")[-1].is_witnessed
@@ -63,7 +63,7 @@ def test_a_request_with_unreadable_notes_can_be_read_and_rejected_but_not_approv
     people.force(notes=RequestNotes(deadline=people.office.now + DAY).to_json() | {"future_field": 1})
     assert "this review is incomplete" in people.run("carol", "review widget@1.0").text
     assert people.refused("carol", "approve widget@1.0 --yes").code == "statement.unreadable"
-    people.run("carol", "reject widget@1.0 --why Unknown. --yes")
+    people.run("carol", "reject widget@1.0 --reason Unknown. --yes")
 
 
 def test_a_colleagues_unreadable_notes_are_an_alarm_that_does_not_stop_the_release(people: CliOrg) -> None:

@@ -16,7 +16,7 @@ from signer_agent.signing.statements import now
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, names
 
-APPROVE, REJECT = "approve widget@1.0", "reject widget@1.0 --why Flaky"
+APPROVE, REJECT = "approve widget@1.0", "reject widget@1.0 --reason Flaky"
 
 
 def test_a_break_glass_beyond_the_quota_is_not_approved_even_if_the_coordinator_logged_it(
@@ -86,7 +86,7 @@ def test_a_file_that_changes_after_it_was_hashed_is_not_shown_as_the_release(
 @pytest.mark.parametrize("name", ["back\\slash.xml", "not-utf8-\udcff.xml"], ids=["backslash", "not UTF-8"])
 def test_evidence_whose_name_other_systems_cannot_use_is_not_attached(people: CliOrg, name: str) -> None:
     people.build(b"report", f"reports/{name}")
-    answer = people.refused("rita", f"start widget@1.0 {ARTIFACT} --evidence reports --yes", ends=2)
+    answer = people.refused("rita", f"request widget@1.0 {ARTIFACT} --evidence reports --yes", ends=2)
     assert "has a name that other systems cannot use" in answer.text
 
 

@@ -42,23 +42,23 @@ def open_versions(people: CliOrg) -> list[str]:
 
 
 def test_each_void_release_is_asked_for_once_and_approved_after_one_screen(robbed: CliOrg) -> None:
-    robbed.run("rita", "start --again", "yes")
-    robbed.refused("bob", "start --again", ends=0)
+    robbed.run("rita", "request --reapprove", "yes")
+    robbed.refused("bob", "request --reapprove", ends=0)
     assert open_versions(robbed) == ["2.0", "3.0"]
-    robbed.refused("rita", "approve --again archive", ends=0)
-    robbed.run("bob", "approve --again archive", "yes")
-    robbed.refused("bob", "approve --again archive", ends=0)
-    records = robbed.run("carol", "approve --again archive --yes --json").json["releases"]
+    robbed.refused("rita", "approve --reapprove archive", ends=0)
+    robbed.run("bob", "approve --reapprove archive", "yes")
+    robbed.refused("bob", "approve --reapprove archive", ends=0)
+    records = robbed.run("carol", "approve --reapprove archive --yes --json").json["releases"]
     assert [each["verdict"]["state"] for each in records] == ["published", "published"]
-    robbed.refused("rita", "start --again", ends=0)
+    robbed.refused("rita", "request --reapprove", ends=0)
 
 
 def test_other_bytes_and_missing_files_are_left_out_and_stop_no_other(robbed: CliOrg) -> None:
-    robbed.run("rita", "start --again --yes")
-    answer = robbed.refused("bob", "approve --again --yes --json")
+    robbed.run("rita", "request --reapprove --yes")
+    answer = robbed.refused("bob", "approve --reapprove --yes --json")
     assert answer.json["left_out"] == {"widget@2.0": "review.warnings", "widget@3.0": "review.warnings"}
     robbed.build(GOOD, f"archive/widget@2.0/{ARTIFACT}")
-    answer = robbed.run("bob", "approve --again archive --despite other-bytes --yes --json", ends=3)
+    answer = robbed.run("bob", "approve --reapprove archive --accept-warnings other-bytes --yes --json", ends=3)
     assert answer.json["left_out"] == {"widget@2.0": "artifact.other"}
     assert (robbed.signers("2.0"), robbed.signers("3.0")) == ([], ["bob"])
 
@@ -67,7 +67,7 @@ def test_neither_a_new_release_nor_one_that_comes_meanwhile_is_among_them(robbed
     robbed.office.ask(version="2.0")
     robbed.office.ask(version="6.0")
     robbed.build(b"6.0", f"archive/widget@6.0/{ARTIFACT}")
-    robbed.run("bob", "approve --again archive", lambda: (robbed.office.ask(version="3.0"), "yes")[1])
+    robbed.run("bob", "approve --reapprove archive", lambda: (robbed.office.ask(version="3.0"), "yes")[1])
     assert [robbed.signers(each) for each in ("2.0", "3.0", "6.0")] == [["bob"], [], []]
 
 
@@ -76,9 +76,9 @@ def test_neither_a_new_release_nor_one_that_comes_meanwhile_is_among_them(robbed
 )
 def test_a_requester_who_counts_approves_those_whose_files_are_at_hand(robbed: CliOrg) -> None:
     robbed.build(b"2.0", f"widget@2.0/{ARTIFACT}")
-    robbed.run("bob", "start --again --yes")
+    robbed.run("bob", "request --reapprove --yes")
     assert (robbed.signers("2.0"), robbed.signers("3.0")) == (["bob"], [])
-    robbed.run("bob", "approve --again archive --yes")
+    robbed.run("bob", "approve --reapprove archive --yes")
     assert (robbed.signers("2.0"), robbed.signers("3.0")) == (["bob"], ["bob"])
 
 
@@ -89,14 +89,14 @@ def test_what_a_release_lifted_is_lifted_again_and_needs_a_look_of_its_own(peopl
     head = office.state.ledger.head
     office.release(by="alice dan", lifts=lifts)
     revoke_dan(office, head)
-    assert "It lifts a revocation" in people.run("rita", "start --again --yes").text
+    assert "It lifts a revocation" in people.run("rita", "request --reapprove --yes").text
     assert people.cases()[-1].request.lifts == lifts
-    assert "It has warnings: lift" in people.refused("bob", "approve --again --yes").text
+    assert "It has warnings: lift" in people.refused("bob", "approve --reapprove --yes").text
 
 
 def test_an_air_gapped_requester_who_runs_it_twice_asks_once(robbed: CliOrg) -> None:
-    robbed.run("bob", "fetch --log log.parcel")
+    robbed.run("bob", "fetch --log log.transfer")
     for _ in range(2):
-        robbed.run("rita", "start --again --yes --from log.parcel --out signed.parcel")
-    robbed.run("bob", "submit signed.parcel")
+        robbed.run("rita", "request --reapprove --yes --from log.transfer --out signed.transfer")
+    robbed.run("bob", "submit signed.transfer")
     assert open_versions(robbed) == ["2.0", "3.0"]

@@ -20,14 +20,14 @@ from tests.harness.in_memory_org import ASKERS, QUORUM
 from tests.harness.keys import key
 from tests.harness.table_tests import for_each_row
 
-START = f"start widget@1.0 {ARTIFACT}"
+START = f"request widget@1.0 {ARTIFACT}"
 COUNTS = pytest.mark.policy(rules=(rule("release", QUORUM, ASKERS, requester_counts=True),))
 
 
 @COUNTS
 def test_a_requester_who_counts_asks_and_approves_by_one_yes(people: CliOrg) -> None:
     assert "Ask, and approve it for engineering?" in people.run("alice", START, "yes").out
-    people.run("alice", f"start widget@2.0 {ARTIFACT} --only-ask --yes")
+    people.run("alice", f"request widget@2.0 {ARTIFACT} --no-approve --yes")
     assert (people.signers(), people.signers("2.0")) == (["alice"], [])
 
 
@@ -39,7 +39,7 @@ def test_run_again_after_an_interruption_it_doubles_nothing(people: CliOrg, lost
             raise QuorumsealError("coordinator.unreachable", address="acme.example:7443", cause="closed")
         people.link.take_now(envelope)
 
-    line, people.link.take = f"{START} --why Now --evidence {ARTIFACT} --deadline 2d --yes", lose
+    line, people.link.take = f"{START} --reason Now --evidence {ARTIFACT} --deadline 2d --yes", lose
     people.run("alice", line, ends=7)
     people.link.take = people.link.take_now
     people.run("alice", line)
@@ -58,15 +58,15 @@ def test_a_coordinator_that_never_took_a_request_is_not_accused_of_withholding_i
 
 @COUNTS
 def test_an_air_gapped_requester_who_runs_it_twice_sends_each_statement_once(people: CliOrg) -> None:
-    people.run("bob", "fetch --log log.parcel")
+    people.run("bob", "fetch --log log.transfer")
     for _ in range(2):
-        people.run("alice", f"{START} --yes --from log.parcel --out signed.parcel")
-    people.run("bob", "submit signed.parcel")
+        people.run("alice", f"{START} --yes --from log.transfer --out signed.transfer")
+    people.run("bob", "submit signed.transfer")
     assert (len(people.cases()), people.signers()) == (1, ["alice"])
 
 
 @pytest.mark.parametrize(
-    "new", ["--why Other", f"--evidence {ARTIFACT}", "--deadline 30d", "--download https://x"]
+    "new", ["--reason Other", f"--evidence {ARTIFACT}", "--deadline 30d", "--download https://x"]
 )
 def test_the_same_files_with_something_new_need_supersede(people: CliOrg, new: str) -> None:
     people.run("rita", f"{START} --yes")
@@ -79,17 +79,17 @@ def test_the_same_files_with_something_new_need_supersede(people: CliOrg, new: s
 @for_each_row(
     "who, line, ends, code",
     [
-        ("rita", f"start gizmo@1.0 {ARTIFACT}", 3, "request.no_rule"),
+        ("rita", f"request gizmo@1.0 {ARTIFACT}", 3, "request.no_rule"),
         ("rita", f"{START} --waive scan", 3, "request.waiver"),
         ("rita", f"{START} --deadline 200d", 3, "request.deadline"),
         ("ci", START, 3, "request.invalid"),
-        ("rita", "revoke widget@1.0 --why Bad", 3, "release.unknown"),
+        ("rita", "revoke widget@1.0 --reason Bad", 3, "release.unknown"),
         ("rita", f"{START} --lift", 2, "usage.arguments"),
-        ("rita", "start widget@1.0", 2, "usage.arguments"),
-        ("rita", "start", 2, "usage.arguments"),
-        ("rita", f"start widget {ARTIFACT}", 2, "usage.arguments"),
-        ("rita", f"{START} --why TEXT", 2, "usage.arguments"),
-        ("rita", f"{START} --why 'a\x1b[2Jb'", 2, "usage.arguments"),
+        ("rita", "request widget@1.0", 2, "usage.arguments"),
+        ("rita", "request", 2, "usage.arguments"),
+        ("rita", f"request widget {ARTIFACT}", 2, "usage.arguments"),
+        ("rita", f"{START} --reason TEXT", 2, "usage.arguments"),
+        ("rita", f"{START} --reason 'a\x1b[2Jb'", 2, "usage.arguments"),
         ("rita", f"{START} --download https://me:secret@acme.example", 2, "usage.arguments"),
         ("rita", f"{START} dist/{ARTIFACT}", 2, "usage.file"),
         ("rita", f"{START} --evidence link", 2, "usage.file"),
@@ -109,7 +109,7 @@ def test_what_cannot_be_asked_is_refused_before_the_question(
 def test_a_folder_names_its_files_by_their_paths_and_a_machine_names_a_person(people: CliOrg) -> None:
     people.build(b"1", "dist/linux/tool")
     people.build(b"2", "dist/macos/tool")
-    people.run("ci", "start widget@1.0 dist --for rita --yes")
+    people.run("ci", "request widget@1.0 dist --for rita --yes")
     assert people.cases()[0].request.artifacts == (subject("linux/tool", b"1"), subject("macos/tool", b"2"))
     assert "says that it asks for rita" in people.run("alice", "approve widget@1.0 dist --yes").text
     assert people.refused("bob", "cancel widget@1.0 --yes").code == "request.not_yours"
@@ -119,9 +119,9 @@ def test_a_folder_names_its_files_by_their_paths_and_a_machine_names_a_person(pe
 
 def test_without_files_it_asks_for_the_approved_bytes_and_never_for_a_strangers(people: CliOrg) -> None:
     people.office.ask("bob", version="2.0")
-    people.refused("rita", "start widget@2.0 --yes", ends=2)
+    people.refused("rita", "request widget@2.0 --yes", ends=2)
     people.office.release(action="break-glass")
-    people.run("rita", "start widget@1.0 --yes")
+    people.run("rita", "request widget@1.0 --yes")
     assert people.cases()[-1].request.artifacts == (subject(),)
     assert "ratification" in people.run("alice", "approve widget@1.0 --yes").text
 
@@ -132,8 +132,8 @@ def test_what_stops_a_release_leaves_out_files_that_good_releases_share(people: 
     people.office.release(artifacts=(subject(), licence))
     people.office.release("2.0", artifacts=(subject(content=b"2.0"), licence))
     (people.folder / ARTIFACT).unlink()
-    line = f"{verb} widget@1.0 --why Bad --yes"
-    assert "--despite shared-files" in people.refused("alice", f"{line} --all-files").text
+    line = f"{verb} widget@1.0 --reason Bad --yes"
+    assert "--accept-warnings shared-files" in people.refused("alice", f"{line} --all-files").text
     assert "stays good as part of widget 2.0" in people.run("alice", line).text
     people.run("carol", "approve widget@1.0 --yes")
     people.run("rita", "wait widget@1.0", ends=4)
@@ -143,8 +143,8 @@ def test_what_stops_a_release_leaves_out_files_that_good_releases_share(people: 
 def test_a_lift_names_the_revocation_and_each_approver_is_told_what_it_frees(people: CliOrg) -> None:
     people.office.release()
     people.office.release(action="revoke")
-    assert people.refused("rita", f"start widget@1.1 {ARTIFACT} --yes", ends=4).code == "release.revoked"
-    people.run("rita", f"start widget@1.1 {ARTIFACT} --lift --yes")
+    assert people.refused("rita", f"request widget@1.1 {ARTIFACT} --yes", ends=4).code == "release.revoked"
+    people.run("rita", f"request widget@1.1 {ARTIFACT} --lift --yes")
     answer = people.refused("alice", "approve widget@1.1 --yes")
     assert "lifts the revocation of widget 1.0, for the very bytes that were stopped" in answer.text
 
@@ -166,7 +166,7 @@ def test_a_report_is_about_the_break_glass_even_while_its_ratification_is_open(p
     people.office.release(action="break-glass")
     people.office.ask()
     for _ in range(2):
-        people.run("bob", "report widget@1.0 --why 'A certificate had expired.' --yes")
+        people.run("bob", "report widget@1.0 --reason 'A certificate had expired.' --yes")
     assert [len(each.declarations(Report)) for each in people.cases()] == [1, 0]
 
 
@@ -196,7 +196,7 @@ def test_what_a_release_is_for_is_not_signed_as_the_excuse_for_an_alarm(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("missing",))
-    people.run("alice", f"{START} --why Faster", "yes", "I read it")
+    people.run("alice", f"{START} --reason Faster", "yes", "I read it")
     shown = people.run("carol", "review widget@1.0").out
     assert (shown.count("Faster"), shown.count("I read it")) == (1, 1)
 

@@ -24,18 +24,18 @@ WITHOUT_DAN: dict[str, Any] = {
 @pytest.fixture
 def approved(people: CliOrg) -> CliOrg:
     """rita has requested widget 1.0 with a reason, and alice has approved it."""
-    people.run("rita", f"start widget@1.0 {ARTIFACT} --why Faster. --yes")
-    people.run("alice", "approve widget@1.0 --why Reviewed. --yes")
+    people.run("rita", f"request widget@1.0 {ARTIFACT} --reason Faster. --yes")
+    people.run("alice", "approve widget@1.0 --reason Reviewed. --yes")
     return people
 
 
 def left_out(people: CliOrg, who: str, command: str = "approve") -> list[str]:
-    return [*people.refused(who, f"{command} --again --yes --json").json["left_out"].values()]
+    return [*people.refused(who, f"{command} --reapprove --yes --json").json["left_out"].values()]
 
 
 def drop_rejection(people: CliOrg, who: str) -> None:
     people.link.take = lambda _: None
-    people.run(who, "reject widget@1.0 --why Broken. --yes", ends=3)
+    people.run(who, "reject widget@1.0 --reason Broken. --yes", ends=3)
     people.link.take = people.link.take_now
 
 
@@ -54,21 +54,21 @@ def test_41_requests_continue_with_one_command_per_person_after_somebody_is_remo
     office, versions = people.office, [f"1.{number}" for number in range(1, 42)]
     for version in versions:
         people.build(version.encode())
-        people.run("rita", f"start widget@{version} {ARTIFACT} --yes")
+        people.run("rita", f"request widget@{version} {ARTIFACT} --yes")
         people.run("alice", f"approve widget@{version} --yes")
     (people.folder / ARTIFACT).unlink()
     office.change(**WITHOUT_DAN)
 
-    people.run("rita", "start --again", "yes")
+    people.run("rita", "request --reapprove", "yes")
     assert [case.request.version for case in office.state.open.values()] == versions
     listed = people.run("alice", "list")
     assert "you can renew 41 of your approvals" in listed.text
-    assert listed.out.endswith("quorumseal approve --again\n")
-    people.run("alice", "approve --again", "yes")
+    assert listed.out.endswith("quorumseal approve --reapprove\n")
+    people.run("alice", "approve --reapprove", "yes")
     for case in [*office.state.open.values()]:
         assert office.case(office.approve(case.request, "carol")).is_committed
-    people.refused("rita", "start --again", ends=0)
-    people.refused("alice", "approve --again", ends=0)
+    people.refused("rita", "request --reapprove", ends=0)
+    people.refused("alice", "approve --reapprove", ends=0)
 
 
 def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(approved: CliOrg) -> None:
@@ -76,13 +76,13 @@ def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(ap
     for command, exit_code in (("list", 0), ("wait widget@1.0", 3), ("show widget@1.0", 0)):
         answer = approved.run("rita", command, ends=exit_code)
         assert "was interrupted by a policy change" in answer.text
-        assert answer.out.endswith("quorumseal start --again\n")
-    assert "must first be resumed by rita" in approved.refused("alice", "approve --again", ends=0).text
+        assert answer.out.endswith("quorumseal request --reapprove\n")
+    assert "must first be resumed by rita" in approved.refused("alice", "approve --reapprove", ends=0).text
     assert "Ask rita to resume it" in approved.run("alice", "show widget@1.0").text
-    assert "Ask alice to renew their approvals" in approved.run("rita", "start --again --yes").text
-    assert approved.run("alice", "show widget@1.0").out.endswith("quorumseal approve --again\n")
-    approved.refused("bob", "approve --again --yes", ends=0)
-    approved.run("alice", "approve --again --yes")
+    assert "Ask alice to renew their approvals" in approved.run("rita", "request --reapprove --yes").text
+    assert approved.run("alice", "show widget@1.0").out.endswith("quorumseal approve --reapprove\n")
+    approved.refused("bob", "approve --reapprove --yes", ends=0)
+    approved.run("alice", "approve --reapprove --yes")
 
     original, renewal = (case.ceremony.decisions[0].decision for case in approved.cases())
     expected = replace(require_readable(decision_notes(original)), renews=original.digest)
@@ -95,27 +95,27 @@ def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(ap
 @pytest.mark.policy(
     rules=tuple(rule(action, QUORUM, ASKERS, requester_counts=True) for action in ("release", "revoke"))
 )
-@pytest.mark.parametrize(("option", "signers"), [("", ["bob"]), ("--only-ask", [])])
+@pytest.mark.parametrize(("option", "signers"), [("", ["bob"]), ("--no-approve", [])])
 def test_a_requester_who_counts_resumes_and_renews_a_revocation_with_one_yes(
     people: CliOrg, option: str, signers: list[str]
 ) -> None:
     people.office.release()
-    people.run("bob", "revoke widget@1.0 --why Broken. --yes")
+    people.run("bob", "revoke widget@1.0 --reason Broken. --yes")
     people.office.change()
-    people.run("bob", f"start --again {option}", "yes")
+    people.run("bob", f"request --reapprove {option}", "yes")
     assert (people.cases()[-1].ending, people.signers()) == (None, signers)
 
 
 def test_a_request_with_other_files_is_left_out_for_a_review(approved: CliOrg) -> None:
     approved.office.change()
     approved.build(b"other")
-    approved.run("rita", f"start widget@1.0 {ARTIFACT} --why Faster. --yes")
-    answer = approved.refused("alice", "approve --again --yes")
+    approved.run("rita", f"request widget@1.0 {ARTIFACT} --reason Faster. --yes")
+    answer = approved.refused("alice", "approve --reapprove --yes")
     assert "not an unchanged continuation" in answer.text
     assert "quorumseal approve widget@1.0 --request" in answer.out.splitlines()[-1]
 
 
-@pytest.mark.parametrize(("who", "command"), [("alice", "approve"), ("rita", "start")])
+@pytest.mark.parametrize(("who", "command"), [("alice", "approve"), ("rita", "request")])
 def test_a_rejection_that_the_coordinator_dropped_is_not_undone(
     approved: CliOrg, who: str, command: str
 ) -> None:
@@ -123,7 +123,7 @@ def test_a_rejection_that_the_coordinator_dropped_is_not_undone(
     approved.office.change()
     assert "reject it again" in approved.run(who, "list").text
     if who == "alice":
-        approved.run("rita", "start --again --yes")
+        approved.run("rita", "request --reapprove --yes")
     assert left_out(approved, who, command) == ["decision.final"]
 
 
@@ -134,7 +134,7 @@ def test_a_dropped_veto_raises_the_alarm_when_another_request_releases_the_files
     drop_rejection(approved, "carol")
     end_request(approved, ending)
     approved.run("carol", "list")
-    approved.run("rita", f"start widget@1.0 {ARTIFACT} --yes")
+    approved.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     assert "Reject the open request too" in approved.run("carol", "list").text
     approved.office.approve(approved.cases()[-1].request, "alice dan")
     for _ in range(2):
@@ -146,13 +146,13 @@ def test_a_void_release_that_the_signer_rejected_is_not_approved_again(people: C
     good_until = people.office.state.ledger.head
     people.office.release(by="bob dan")
     revoke_dans_key(people, good_until)
-    people.run("rita", "start --again --yes")
-    people.run("alice", "approve --again --yes")
+    people.run("rita", "request --reapprove --yes")
+    people.run("alice", "approve --reapprove --yes")
     drop_rejection(people, "alice")
     end_request(people, ending)
     assert "APPROVED" not in people.run("alice", "list").text
-    people.run("rita", "start --again --yes")
-    assert left_out(people, "alice", "approve --despite rejected-by-you --why Hurry.") == ["review.warnings"]
+    people.run("rita", "request --reapprove --yes")
+    assert left_out(people, "alice", "approve --accept-warnings rejected-by-you --reason Hurry.") == ["review.warnings"]
 
 
 @pytest.mark.parametrize("is_rebuilt", [False, True])
@@ -162,7 +162,7 @@ def test_a_full_review_can_approve_a_new_request_after_a_dropped_rejection(
     drop_rejection(approved, "carol")
     end_request(approved, "cancellation")
     approved.build(b"fixed" if is_rebuilt else GOOD)
-    approved.run("rita", f"start widget@1.0 {ARTIFACT} --yes")
+    approved.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     approved.run("alice", "approve widget@1.0 --yes")
     if is_rebuilt:
         approved.run("carol", "approve widget@1.0 --yes")
@@ -178,7 +178,7 @@ def test_canceling_a_request_in_the_objectors_name_does_not_erase_a_dropped_veto
     drop_rejection(approved, "carol")
     end_request(approved, "policy change")
     approved.office.ask("ci", on_behalf_of="carol")
-    approved.run("carol", "reject widget@1.0 --why Malware. --yes")
+    approved.run("carol", "reject widget@1.0 --reason Malware. --yes")
     approved.run("carol", "list")
     approved.office.approve(approved.office.ask("rita"), "alice dan")
     assert "never reached the log, and it was APPROVED" in approved.run("carol", "list").text
@@ -187,14 +187,14 @@ def test_canceling_a_request_in_the_objectors_name_does_not_erase_a_dropped_veto
 def test_approving_a_fixed_build_keeps_the_dropped_veto_of_the_bad_one(people: CliOrg) -> None:
     def request_build(content: bytes) -> None:
         people.build(content)
-        people.run("rita", f"start widget@1.0 {ARTIFACT} LICENSE --yes")
+        people.run("rita", f"request widget@1.0 {ARTIFACT} LICENSE --yes")
 
     people.build(b"MIT", "LICENSE")
     request_build(b"evil")
     drop_rejection(people, "carol")
     end_request(people, "policy change")
     request_build(GOOD)
-    people.run("carol", "approve widget@1.0 --despite rejected-by-you --why Fixed. --yes")
+    people.run("carol", "approve widget@1.0 --accept-warnings rejected-by-you --reason Fixed. --yes")
     assert "Reject the open request" not in people.run("carol", "list").text
     end_request(people, "cancellation")
     request_build(b"evil")
@@ -208,14 +208,14 @@ def test_a_logged_rejection_of_the_resumed_request_replaces_the_dropped_one(
     drop_rejection(approved, who)
     approved.office.change()
     approved.office.resume(approved.cases()[-1].request)
-    approved.run(who, "reject widget@1.0 --why Broken. --yes")
+    approved.run(who, "reject widget@1.0 --reason Broken. --yes")
     assert "rejection" not in approved.run(who, "list").text
 
 
 def test_a_dropped_cancellation_does_not_object_to_the_requesters_new_request(approved: CliOrg) -> None:
     drop_rejection(approved, "rita")
     approved.office.change()
-    approved.run("rita", f"start widget@1.0 {ARTIFACT} --yes")
+    approved.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     approved.office.approve(approved.cases()[-1].request)
     assert "APPROVED" not in approved.run("rita", "list").text
 
@@ -223,11 +223,11 @@ def test_a_dropped_cancellation_does_not_object_to_the_requesters_new_request(ap
 def test_a_review_against_a_release_that_became_void_is_not_renewed(people: CliOrg) -> None:
     good_until = people.office.state.ledger.head
     people.office.release("0.9", by="bob dan")
-    people.run("rita", f"start widget@1.0 {ARTIFACT} --yes")
+    people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     people.run("alice", "approve widget@1.0 --yes")
     revoke_dans_key(people, good_until)
     people.office.resume(people.cases()[-1].request)
-    assert "may have been compared with" in people.refused("alice", "approve --again --yes").text
+    assert "may have been compared with" in people.refused("alice", "approve --reapprove --yes").text
 
 
 def test_a_void_release_with_unreadable_notes_affects_only_its_own_row(people: CliOrg) -> None:
@@ -240,18 +240,18 @@ def test_a_void_release_with_unreadable_notes_affects_only_its_own_row(people: C
     office.look()
     office.ask(version="2.0")
     revoke_dans_key(people, good_until)
-    answer = people.run("rita", "start --again --yes --json", ends=3)
+    answer = people.run("rita", "request --reapprove --yes --json", ends=3)
     assert answer.json["left_out"] == {"widget@6.6": "statement.unreadable"}
     assert {case.request.version for case in office.state.open.values()} == {"1.0", "2.0"}
 
 
 def test_a_new_warning_in_the_log_needs_a_new_review(approved: CliOrg) -> None:
     approved.office.change()
-    approved.run("rita", "start --again --yes")
+    approved.run("rita", "request --reapprove --yes")
     approved.office.release("2.0")
     assert (
         "new warnings since your approval: lower-version"
-        in approved.refused("alice", "approve --again --yes").text
+        in approved.refused("alice", "approve --reapprove --yes").text
     )
 
 
@@ -260,26 +260,26 @@ def test_a_colleagues_warning_needs_a_new_review_only_from_those_who_have_not_se
     people.office.ask()
     people.run("alice", "approve widget@1.0 --yes")
     (people.folder / ARTIFACT).unlink()
-    people.run("bob", "approve widget@1.0 --despite files-missing --why Trusted. --yes")
+    people.run("bob", "approve widget@1.0 --accept-warnings files-missing --reason Trusted. --yes")
     people.build(GOOD)
-    people.run("carol", "approve widget@1.0 --despite colleague-warned --why Seen. --yes")
+    people.run("carol", "approve widget@1.0 --accept-warnings colleague-warned --reason Seen. --yes")
     people.office.change()
-    people.run("rita", "start --again --yes")
+    people.run("rita", "request --reapprove --yes")
     for name in ("bob", "carol"):
-        people.run(name, "approve --again --yes")
+        people.run(name, "approve --reapprove --yes")
     assert left_out(people, "alice") == ["review.warnings"]
 
 
 def test_a_check_that_the_new_policy_adds_is_not_claimed(approved: CliOrg) -> None:
     quorum = (replace(need("engineering"), checks=frozenset({"scan"})), need("security"))
     approved.office.change(rules=(rule("release", quorum, ASKERS),))
-    approved.run("rita", "start --again --yes")
+    approved.run("rita", "request --reapprove --yes")
     assert left_out(approved, "alice") == ["decision.checks"]
 
 
 def test_an_approval_is_not_renewed_in_a_role_that_the_signer_has_gained(approved: CliOrg) -> None:
     approved.office.change(signers=(signer("alice", "security"), *POLICY.signers[1:]))
-    approved.run("rita", "start --again --yes")
+    approved.run("rita", "request --reapprove --yes")
     assert left_out(approved, "alice") == ["decision.no_role"]
 
 
@@ -287,16 +287,16 @@ def test_a_request_by_another_key_of_the_signer_or_a_break_glass_is_not_resumed(
     people.office.ask("dan/spare")
     people.office.ask("dan", "break-glass", "2.0")
     people.office.change()
-    answer = people.refused("dan", "start --again --yes")
+    answer = people.refused("dan", "request --reapprove --yes")
     assert "Another key of yours signed the original request" in answer.text
     assert "widget 2.0 cannot be resumed" in answer.text
 
 
 def test_air_gapped_signers_resume_and_renew_once(approved: CliOrg) -> None:
     approved.office.change()
-    for who, command in (("rita", "start"), ("alice", "approve")):
-        approved.run("bob", "fetch --log log.parcel")
+    for who, command in (("rita", "request"), ("alice", "approve")):
+        approved.run("bob", "fetch --log log.transfer")
         for _ in range(2):
-            approved.run(who, f"{command} --again --yes --from log.parcel --out {who}.parcel")
-        approved.run("bob", f"submit {who}.parcel")
+            approved.run(who, f"{command} --reapprove --yes --from log.transfer --out {who}.transfer")
+        approved.run("bob", f"submit {who}.transfer")
     assert (len(approved.cases()), approved.signers()) == (2, ["alice"])

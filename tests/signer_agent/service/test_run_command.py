@@ -26,7 +26,7 @@ def test_it_needs_no_signing_key_outlasts_an_outage_and_ends_on_sigterm(team: Pr
     team.stop()
     read_until(running, "[coordinator.unreachable]")
     team.serve()
-    team.run("alice", f"start widget@1.0 {team.build('1.0')} --yes")
+    team.run("alice", f"request widget@1.0 {team.build('1.0')} --yes")
     read_until(running, "quorumseal approve widget@1.0")
     assert team.run("carol", "agent run --once --json").json == {"done": True, "waiting": ["widget@1.0"]}
     running.terminate()
