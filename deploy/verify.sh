@@ -2,11 +2,11 @@
 # Fetches a release's bundle and status.json, and verifies its files.  The GitHub Action and the GitLab example run it.
 # scripts/build-action puts this beside the verifiers and their SHA256SUMS; you add trust.json.
 #
-#   verify.sh FOLDER [ANSWER]    FOLDER gets bundle and status.json, and the file ANSWER the verifier's JSON
+#   verify.sh DIRECTORY [ANSWER]    DIRECTORY gets bundle and status.json, and the file ANSWER the verifier's JSON
 #
 # It reads PRODUCT, VERSION, PUBLISHED, ARTIFACTS, ALLOW_BREAK_GLASS and WAIT, and ends with the verifier's exit code.
 set -euo pipefail
-# Not the released commit's folder: any committer can change that one, and signers would not notice.
+# Not the released commit's directory: any committer can change that one, and signers would not notice.
 pinned=$(dirname "$0")
 version=${VERSION#v}
 bundle=$1/$PRODUCT@$version.quorumseal.json status=$1/status.json
@@ -65,10 +65,10 @@ Keep \`quorumseal agent run\` running on enough witnesses, check that $PUBLISHED
     stop "$code" "$screen"
 }
 
-# The format knows no drills, and so the verifier does not.  A verified bundle has one spelling, in which only its
+# The format knows no demos, and so the verifier does not.  A verified bundle has one spelling, in which only its
 # unsigned notes could name a policy, too, and they stand before the true one.
 policy=$(grep -ao '"policy":{"payload":"[^"]*' "$bundle" | tail -n 1 | cut -d '"' -f 6 | base64 -d)
-[[ $policy != *'"drill":true'* ]] || stop 3 "$PRODUCT $version is a drill, in which one person has all the keys."
+[[ $policy != *'"drill":true'* ]] || stop 3 "$PRODUCT $version is a demo, in which one person has all the keys."
 
 if [ $# = 2 ]; then "$pinned/$program" --json "${words[@]}" -- "$ARTIFACTS" >"$2"; fi
 echo "$screen"

@@ -2,7 +2,7 @@
 """What every party of a signing ceremony must agree on.
 
 Python programs call ``quorumseal.verify()``, and catch ``quorumseal.QuorumsealError``.  CONTRIBUTING.md lists the
-folders.
+directories.
 """
 
 import sys

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Refusals: a stable code for programs, and the facts from which a screen makes its sentence."""
+"""Errors: a stable code for programs, and the facts from which a screen makes its sentence."""
 
 from collections.abc import Mapping
 from datetime import datetime
@@ -86,7 +86,7 @@ _EXITS: Final = {
 
 
 def exit_code_of(code: str) -> ExitCode:
-    """Return the exit code of a refusal's code."""
+    """Return the exit code of an error's code."""
     return ExitCode.USAGE if code.startswith("usage.") else _EXITS.get(code, ExitCode.REFUSED)
 
 
@@ -95,7 +95,7 @@ class CoordinatorError(QuorumsealError):
 
 
 class UserFacingError(QuorumsealError):
-    """A refusal in words.  These are safe to show; its facts are still foreign."""
+    """An error in words.  These are safe to show; its facts are still foreign."""
 
     def __init__(
         self,

@@ -66,7 +66,7 @@ def read_screen(team: ProcessOrg, who: str, line: str) -> str:
     return re.sub(r"\x1b\[(\d+)m(.*?)\x1b\[0m", r'<span class="c\1">\2</span>', text)
 
 
-def take_pictures(team: ProcessOrg, browser: Browser, folder: Path) -> None:
+def take_pictures(team: ProcessOrg, browser: Browser, directory: Path) -> None:
     pages = free_address()
     phone, page = (
         PhoneBrowser(browser, f"http://{pages}"),
@@ -82,17 +82,17 @@ def take_pictures(team: ProcessOrg, browser: Browser, folder: Path) -> None:
     request = start(team, "2.4.0", why, failed, postinstall="node scripts/setup.js")
 
     page.set_content(_TERMINAL % read_screen(team, "alice", "review widget@2.4.0"))
-    page.locator("pre").screenshot(path=folder / "terminal.png", omit_background=True)
+    page.locator("pre").screenshot(path=directory / "terminal.png", omit_background=True)
     team.run("alice", f"approve widget@2.4.0 {_DESPITE} 'It fetches our native helper.'")
     team.run("bob", f"approve widget@2.4.0 {_DESPITE} 'The TLS test is flaky.'")
     page.goto(f"http://{pages}/releases/widget/2.4.0")
-    page.screenshot(path=folder / "page.png", full_page=True)
+    page.screenshot(path=directory / "page.png", full_page=True)
     phone.open(f"{PAGE}/#{request.removeprefix('sha256:')}/carol")
-    phone.page.screenshot(path=folder / "phone.png", full_page=True, animations="disabled")
+    phone.page.screenshot(path=directory / "phone.png", full_page=True, animations="disabled")
 
 
-def main(folder: Path) -> None:
-    folder.mkdir(exist_ok=True)
+def main(directory: Path) -> None:
+    directory.mkdir(exist_ok=True)
     # The approval page seems to come from the internet, and its coordinator is on this machine.
     options = ["--no-sandbox", "--disable-lcd-text", "--disable-features=LocalNetworkAccessChecks"]
     with (
@@ -103,7 +103,7 @@ def main(folder: Path) -> None:
             playwright.chromium.launch(executable_path=shutil.which("chromium"), args=options)
         ) as browser,
     ):
-        take_pictures(team, browser, folder)
+        take_pictures(team, browser, directory)
 
 
 if __name__ == "__main__":

@@ -18,8 +18,8 @@ from quorumseal.cli.command_table import COMMANDS, GROUPS
 from quorumseal.errors import ExitCode
 
 _MADE: Final = "Made by scripts/generate from the commands' own help.  Do not edit it."
-_PATHS: Final = re.compile("FILE|DIR|FOLDER|PATH|BUNDLE|COPY|SCRIPT|SOURCE|OLD|NEW|PROPOSAL")
-"""What the help calls a value that may be a file or a folder."""
+_PATHS: Final = re.compile("FILE|DIR|DIRECTORY|PATH|BUNDLE|COPY|SCRIPT|SOURCE|OLD|NEW|PROPOSAL")
+"""What the help calls a value that may be a file or a directory."""
 _EXITS: Final = {
     ExitCode.DONE: "Done. Only this code means that you may use what you verified.",
     ExitCode.DEFECT: "The program has a defect.",

@@ -34,14 +34,14 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
 
 
 def _lead_to_pages(page: str, shown: dict[str, str]) -> str:
-    """Return a page's text.  A forge shows any file or folder; here each that is linked gets a page."""
+    """Return a page's text.  A forge shows any file or directory; here each that is linked gets a page."""
 
     def lead(found: re.Match[str]) -> str:
         if found[1] is None or found[1].endswith((".md", *_PICTURES)):
             return found[0]
         name = posixpath.normpath(posixpath.join(posixpath.dirname(page), unquote(found[1])))
         if (ROOT / name).is_dir():
-            shown[f"{name}/README.md"] = _show_folder(name)
+            shown[f"{name}/README.md"] = _show_directory(name)
             return f"]({found[1].rstrip('/')}/README.md)"
         if not (ROOT / name).is_file():
             return found[0]  # MkDocs says where
@@ -52,7 +52,7 @@ def _lead_to_pages(page: str, shown: dict[str, str]) -> str:
     return _CODE_OR_LINK.sub(lead, (ROOT / page).read_text())
 
 
-def _show_folder(name: str) -> str:
+def _show_directory(name: str) -> str:
     inside = sorted(each.name for each in (ROOT / name).iterdir() if each.name != "__pycache__")
     items = (f"* [{each}]({each})\n" if each.endswith(".md") else f"* `{each}`\n" for each in inside)
     return f"{_UNSEARCHED}# `{name}/`\n\n{''.join(items)}"

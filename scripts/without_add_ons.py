@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Take add-ons out of a copy of this tree, by folder and entry alone, and play the core's stories there."""
+"""Take add-ons out of a copy of this tree, by directory and entry alone, and play the core's stories there."""
 
 import ast
 import os
@@ -56,8 +56,8 @@ def _passes_without(names: Collection[str], stories: Collection[str]) -> bool:
     print(f"== without {', '.join(names)}", flush=True)
     with TemporaryDirectory() as scratch:
         copy = Path(scratch)
-        for folder in _COPIED:
-            shutil.copytree(_PROJECT / folder, copy / folder)
+        for directory in _COPIED:
+            shutil.copytree(_PROJECT / directory, copy / directory)
         for file in ("pyproject.toml", "tests/__init__.py", "tests/conftest.py"):
             shutil.copy(_PROJECT / file, copy / file)
         for name in names:

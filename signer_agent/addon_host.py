@@ -50,8 +50,8 @@ class AgentAddOnHost:
         return self._agent.settings.name
 
     @property
-    def folder(self) -> Path:
-        return self._agent.home.folder
+    def directory(self) -> Path:
+        return self._agent.home.directory
 
     @property
     def agent_key(self) -> PrivateKey:

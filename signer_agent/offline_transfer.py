@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a connected agent does with parcels: it writes a copy of the log, and delivers what comes back."""
+"""What a connected agent does with transfers: it writes a copy of the log, and delivers what comes back."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -17,7 +17,12 @@ from quorumseal.rules.state_machine import has_arrived
 from quorumseal.rules.statements import read_statement
 from quorumseal.terminal.untrusted_text import as_word
 from quorumseal.wire.time_budget import STATEMENT_SECONDS
-from quorumseal.wire.transfer_files import CosignedCheckpoint, SignedItem, read_parcel, write_parcel
+from quorumseal.wire.transfer_files import (
+    CosignedCheckpoint,
+    SignedItem,
+    read_transfer_file,
+    write_transfer_file,
+)
 from signer_agent.agent import Agent
 from signer_agent.replica.attachments import kept_digests
 from signer_agent.replica.errors import withheld
@@ -33,7 +38,7 @@ class SubmissionResult(Frozen):
     policy: str | None = None
     """The digest of a proposal's."""
     statement: Statement | None = None
-    refusal: QuorumsealError | None = None
+    error: QuorumsealError | None = None
     """None if a statement stands in the log, or if the coordinator took anything else."""
 
 
@@ -51,8 +56,8 @@ def write_copy(agent: Agent, path: str) -> None:
     if state is not None and agent.stale is None:
         agent.attachments(set(_named_texts(agent.replica)) - kept_digests(agent.replica.file))
     pending = agent.pending_if_possible()
-    enrolments = (SignedItem(envelope=each, is_enrolment=True) for each in pending.enrolments)
-    write_parcel(path, chain(agent.copy() if state else (), pending.proposals, enrolments))
+    enrollments = (SignedItem(envelope=each, is_enrollment=True) for each in pending.enrollments)
+    write_transfer_file(path, chain(agent.copy() if state else (), pending.proposals, enrollments))
 
 
 def _named_texts(replica: Replica) -> Iterator[str]:
@@ -68,7 +73,7 @@ def _named_texts(replica: Replica) -> Iterator[str]:
                         yield from attachments_of(statement)
 
 
-def deliver_parcel(agent: Agent, path: str) -> list[SubmissionResult]:
+def deliver_transfer(agent: Agent, path: str) -> list[SubmissionResult]:
     """Send what an air-gapped signer wrote with ``--out``.  Doing so again is harmless."""
     sync = agent.read_unconfirmed if _is_founding(agent) else agent.sync
     sync()
@@ -76,7 +81,7 @@ def deliver_parcel(agent: Agent, path: str) -> list[SubmissionResult]:
         pass  # nothing of a damaged file is sent: its end may have been a rejection
     sent = [(item, _send(agent, item, attachments)) for item, attachments in _read_deliverable(path)]
     sync()
-    return [_judge(agent, item, refusal) for item, refusal in sent]
+    return [_judge(agent, item, error) for item, error in sent]
 
 
 def _read_deliverable(
@@ -84,7 +89,7 @@ def _read_deliverable(
 ) -> Iterator[tuple[SignedItem | CosignedCheckpoint | Proposal, list[Attachment]]]:
     """Yield each item with the attachments that stand before it."""
     attachments: list[Attachment] = []
-    for item in read_parcel(path):
+    for item in read_transfer_file(path):
         if isinstance(item, Attachment):
             attachments.append(item)
         elif isinstance(item, SignedItem | CosignedCheckpoint | Proposal):
@@ -104,31 +109,31 @@ def _send(
             agent.link.cosign(item.note)
         elif isinstance(item, Proposal):
             agent.link.put_proposal(item)
-        elif item.is_enrolment:
+        elif item.is_enrollment:
             agent.link.enroll(item.envelope)
         else:
             agent.link.submit(item.envelope, attachments)
-    except QuorumsealError as refusal:
-        if refusal.code == "coordinator.unreachable":
+    except QuorumsealError as error:
+        if error.code == "coordinator.unreachable":
             raise
-        return refusal
+        return error
     return None
 
 
 def _judge(
-    agent: Agent, item: SignedItem | CosignedCheckpoint | Proposal, refusal: QuorumsealError | None
+    agent: Agent, item: SignedItem | CosignedCheckpoint | Proposal, error: QuorumsealError | None
 ) -> SubmissionResult:
     if isinstance(item, CosignedCheckpoint):
-        return SubmissionResult(what="a cosignature", refusal=refusal)
+        return SubmissionResult(what="a cosignature", error=error)
     if isinstance(item, Proposal):
-        return SubmissionResult(what="a proposal", refusal=refusal, policy=item.policy.digest)
-    if item.is_enrolment:
-        return SubmissionResult(what="a new key", refusal=refusal)
+        return SubmissionResult(what="a proposal", error=error, policy=item.policy.digest)
+    if item.is_enrollment:
+        return SubmissionResult(what="a new key", error=error)
     try:
         statement = read_statement(item.envelope.payload)
     except QuorumsealError as unreadable:
-        return SubmissionResult(what="a statement", refusal=unreadable)
+        return SubmissionResult(what="a statement", error=unreadable)
     what = f"{statement.signer}'s {describe_statement(statement, agent.history)}"
     if has_arrived(item.envelope, agent.history):
         return SubmissionResult(what=what, statement=statement)
-    return SubmissionResult(what=what, statement=statement, refusal=refusal or withheld())
+    return SubmissionResult(what=what, statement=statement, error=error or withheld())

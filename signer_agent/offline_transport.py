@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The link of an air-gapped agent: it reads the parcel of ``--from``, and adds to that of ``--out``."""
+"""The link of an air-gapped agent: it reads the transfer file of ``--from``, and adds to that of ``--out``."""
 
 import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
@@ -11,12 +11,18 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.proposals import Proposal
 from quorumseal.terminal.untrusted_text import as_word
-from quorumseal.wire.transfer_files import CosignedCheckpoint, Item, SignedItem, read_parcel, write_parcel
+from quorumseal.wire.transfer_files import (
+    CosignedCheckpoint,
+    Item,
+    SignedItem,
+    read_transfer_file,
+    write_transfer_file,
+)
 from quorumseal.wire.transport import LogPage, PendingPolicyChanges, PublishedRelease
 
 
 class OfflineTransport:
-    """A parcel is believed no more than a coordinator."""
+    """A transfer file is believed no more than a coordinator."""
 
     def __init__(self, source: str | None, out: str | None) -> None:
         self.source, self.out = source, out
@@ -55,8 +61,8 @@ class OfflineTransport:
         items = [item for item in self._read() if isinstance(item, Proposal | SignedItem)]
         return PendingPolicyChanges(
             proposals=tuple(each for each in items if isinstance(each, Proposal)),
-            enrolments=tuple(
-                each.envelope for each in items if isinstance(each, SignedItem) and each.is_enrolment
+            enrollments=tuple(
+                each.envelope for each in items if isinstance(each, SignedItem) and each.is_enrollment
             ),
             invited=(),
         )
@@ -73,8 +79,8 @@ class OfflineTransport:
     def put_proposal(self, proposal: Proposal) -> None:
         self._add(proposal)
 
-    def enroll(self, enrolment: Envelope) -> None:
-        self._add(SignedItem(envelope=enrolment, is_enrolment=True))
+    def enroll(self, enrollment: Envelope) -> None:
+        self._add(SignedItem(envelope=enrollment, is_enrollment=True))
 
     def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:  # noqa: ARG002
         raise _needs_network("This command")
@@ -88,7 +94,7 @@ class OfflineTransport:
             reason = "Nothing was signed: with --from, nothing reaches the coordinator"
             raise UserFacingError("usage.arguments", reason, "Run it again with --out signed.transfer")
         items: list[Item] = []
-        for item in read_parcel(self.out) if os.path.lexists(self.out) else ():
+        for item in read_transfer_file(self.out) if os.path.lexists(self.out) else ():
             if isinstance(item, LogPage):
                 reason = f"{as_word(self.out)} is a copy of the log"
                 raise UserFacingError("usage.arguments", reason, "Name another file with --out.")
@@ -96,12 +102,12 @@ class OfflineTransport:
         return self.out, items
 
     def _read(self) -> Iterator[Item]:
-        return iter(()) if self.source is None else read_parcel(self.source)
+        return iter(()) if self.source is None else read_transfer_file(self.source)
 
     def _add(self, *items: Item) -> None:
         path, had = self.read_out()
         if items[-1] not in had:
-            write_parcel(path, [*had, *items])
+            write_transfer_file(path, [*had, *items])
 
 
 def _needs_network(doing: str) -> UserFacingError:

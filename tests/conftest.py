@@ -70,7 +70,7 @@ def without_inspectors(request: pytest.FixtureRequest) -> Iterator[None]:
 
 @pytest.fixture
 def team(tmp_path: Path) -> Iterator[ProcessOrg]:
-    """Machines on which real commands run; ``team.found()`` makes them an organisation."""
+    """Machines on which real commands run; ``team.found()`` makes them an organization."""
     (tmp_path / "team").mkdir()
     with gather(tmp_path / "team") as gathered:
         yield gathered
@@ -84,8 +84,8 @@ def vault(tmp_path_factory: pytest.TempPathFactory) -> Iterator[VaultServer]:
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    folder = item.path.relative_to(Path(__file__).parent).parts[0]
-    if folder in PURE and item.get_closest_marker("exploration") is None:
+    directory = item.path.relative_to(Path(__file__).parent).parts[0]
+    if directory in PURE and item.get_closest_marker("exploration") is None:
         item.add_marker("covered")
 
 

@@ -26,13 +26,13 @@ SPECIFICATION: Final = (PROJECT / "docs/specification.md").read_text(encoding="u
 RUNNER: Final = runpy.run_path(str(CONFORMANCE / "run"))
 
 
-def read_log(folder: Path) -> Any:
-    return json.loads((folder / "log.json").read_bytes())
+def read_log(directory: Path) -> Any:
+    return json.loads((directory / "log.json").read_bytes())
 
 
-def files_in(folder: Path) -> dict[str, bytes]:
-    paths = (path for part in ("cases", "logs") for path in (folder / part).rglob("*") if path.is_file())
-    return {path.relative_to(folder).as_posix(): path.read_bytes() for path in paths}
+def files_in(directory: Path) -> dict[str, bytes]:
+    paths = (path for part in ("cases", "logs") for path in (directory / part).rglob("*") if path.is_file())
+    return {path.relative_to(directory).as_posix(): path.read_bytes() for path in paths}
 
 
 def witness(lines: list[bytes], root: str, at: datetime) -> dict[str, object]:
@@ -41,8 +41,8 @@ def witness(lines: list[bytes], root: str, at: datetime) -> dict[str, object]:
         try:
             entry = read_entry(line)
             ledger = open_ledger(entry, root, at=at) if ledger is None else append(ledger, entry, at=at)
-        except QuorumsealError as refusal:
-            return {"refused": {"index": index, "code": refusal.code}}
+        except QuorumsealError as error:
+            return {"refused": {"index": index, "code": error.code}}
     assert ledger is not None
     return {"accepted": {"head": ledger.head, "checkpoint": ledger.checkpoint.text}}
 
@@ -53,19 +53,19 @@ def run(pattern: str, program: str) -> subprocess.CompletedProcess[str]:
 
 
 @pytest.mark.slow
-@for_each_row("folder", CASES, ids=lambda folder: folder.name)
+@for_each_row("directory", CASES, ids=lambda directory: directory.name)
 def test_the_command_passes_each_case(
-    folder: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+    directory: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    case = RUNNER["read_case"](folder)
-    monkeypatch.chdir(folder)
+    case = RUNNER["read_case"](directory)
+    monkeypatch.chdir(directory)
     exit_code = main(RUNNER["words_of"](case))
     assert RUNNER["find_fault"](case, exit_code, capsys.readouterr().out) is None
 
 
-@for_each_row("folder", LOGS, ids=lambda folder: folder.name)
-def test_the_kernel_witnesses_each_log_as_it_should(folder: Path) -> None:
-    log, lines = read_log(folder), (folder / "entries.jsonl").read_bytes().splitlines()
+@for_each_row("directory", LOGS, ids=lambda directory: directory.name)
+def test_the_kernel_witnesses_each_log_as_it_should(directory: Path) -> None:
+    log, lines = read_log(directory), (directory / "entries.jsonl").read_bytes().splitlines()
     expected = {verdict: log[verdict] for verdict in ("accepted", "refused") if verdict in log}
     assert witness(lines, log["root"], datetime.fromisoformat(log["at"])) == expected
 
@@ -118,7 +118,7 @@ def test_the_runner_passes_only_the_expected_answer(exit_code: int, printed: str
 
 
 @pytest.mark.slow
-def test_the_runner_starts_a_real_verifier_in_each_folder() -> None:
+def test_the_runner_starts_a_real_verifier_in_each_directory() -> None:
     ran = run("V3-commit-*", "from quorumseal.cli.main import entry; entry()")
     assert ran.returncode == 0, ran.stdout
 

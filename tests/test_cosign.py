@@ -56,18 +56,18 @@ def signed_document(kind: str, by: str) -> Envelope:
 class Cosign:
     """The program, with one signature as a Sigstore bundle."""
 
-    def __init__(self, folder: Path, envelope: Envelope, by: str) -> None:
-        self._folder, self._by = folder, by
-        (folder / "bundle.json").write_bytes(sigstore_bundle(envelope, secret(by).public))
+    def __init__(self, directory: Path, envelope: Envelope, by: str) -> None:
+        self._directory, self._by = directory, by
+        (directory / "bundle.json").write_bytes(sigstore_bundle(envelope, secret(by).public))
 
     def says(self, expected: str, predicate_type: str | None, content: bytes = GOOD, key: str = "") -> None:
         """Verify as an attestation of that type, or without one as a plain signature."""
-        (self._folder / "artifact").write_bytes(content)
-        (self._folder / "key.pub").write_bytes(secret(key or self._by).public.to_pem())
+        (self._directory / "artifact").write_bytes(content)
+        (self._directory / "key.pub").write_bytes(secret(key or self._by).public.to_pem())
         verb = ["verify-blob-attestation", "--type", predicate_type] if predicate_type else ["verify-blob"]
         words = [*verb, "--insecure-ignore-tlog", "--bundle", "bundle.json", "--key", "key.pub", "artifact"]
         done = subprocess.run(
-            ["cosign", *words], cwd=self._folder, capture_output=True, text=True, check=False
+            ["cosign", *words], cwd=self._directory, capture_output=True, text=True, check=False
         )
         assert re.search(expected, done.stderr), done.stderr
         assert (done.returncode == 0) is (expected == ACCEPTED)

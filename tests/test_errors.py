@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A refusal has a code and facts, and what it quotes cannot pass for our own words."""
+"""An error has a code and facts, and what it quotes cannot pass for our own words."""
 
 from collections.abc import Callable
 
@@ -21,10 +21,10 @@ from tests.harness.table_tests import for_each_row
 
 def test_only_what_does_not_hold_is_refused_with_its_code_and_facts() -> None:
     require(True, "log.witnesses")
-    with pytest.raises(QuorumsealError) as refusal:
+    with pytest.raises(QuorumsealError) as error:
         require(False, "log.witnesses", found=1, code="a fact may have any name")
-    assert refusal.value.code == "log.witnesses"
-    assert refusal.value.facts == {"found": 1, "code": "a fact may have any name"}
+    assert error.value.code == "log.witnesses"
+    assert error.value.facts == {"found": 1, "code": "a fact may have any name"}
 
 
 @for_each_row(

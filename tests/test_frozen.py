@@ -37,7 +37,7 @@ class Point(Frozen, kw_only=False):
 
 
 class Spot(Point):
-    colour: str
+    color: str
 
 
 class Key(Frozen, eq=False):
@@ -110,8 +110,8 @@ def test_fields_are_given_by_their_names_and_no_others(given: dict[str, str]) ->
 
 
 def test_positional_fields_stay_positional_in_a_subclass() -> None:
-    spot = Spot(1, 2, colour="red")
-    assert (spot.x, spot.y, spot.colour) == (1, 2, "red")
+    spot = Spot(1, 2, color="red")
+    assert (spot.x, spot.y, spot.color) == (1, 2, "red")
     with pytest.raises(TypeError):
         Spot(1, 2, "red")  # type: ignore[call-arg]
 

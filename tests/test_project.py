@@ -19,7 +19,7 @@ import quorumseal
 
 ROOT = Path(__file__).resolve().parents[1]
 PACKAGES = ("quorumseal", "coordinator", "signer_agent", "quorumseal_addons")
-LICENCE = "SPDX-License-Identifier: Apache-2.0"
+LICENSE = "SPDX-License-Identifier: Apache-2.0"
 FENCED = re.compile(r"^ *```.*?^ *```", re.MULTILINE | re.DOTALL)
 
 
@@ -73,10 +73,10 @@ def test_a_program_that_starts_elsewhere_imports_this_project(tmp_path: Path) ->
     assert Path(place.strip()).resolve() == ROOT / "quorumseal" / "__init__.py"
 
 
-def test_every_source_file_names_its_licence_at_its_top() -> None:
+def test_every_source_file_names_its_license_at_its_top() -> None:
     sources = {path: path.read_text() for path in files_ending(".py", ".go")}
     tops = {path: re.sub(r"\A#!.*\n", "", text) for path, text in sources.items() if text}
-    assert [path for path, top in tops.items() if not re.match(f"(#|//) {LICENCE}\n", top)] == []
+    assert [path for path, top in tops.items() if not re.match(f"(#|//) {LICENSE}\n", top)] == []
 
 
 @pytest.mark.parametrize("name", ["coordinator.txt", "development.txt", "programs.txt"])

@@ -56,9 +56,9 @@ def test_a_measurement_runs_to_its_last_figure(name: str) -> None:
 
 def test_the_failover_script_notices_a_lost_statement_and_a_second_history() -> None:
     offices = [InMemoryOrg(), InMemoryOrg()]
-    asked = [office.ask(version=version) for office, version in zip(offices, ("1.0", "2.0"), strict=True)]
+    asked = [org.ask(version=version) for org, version in zip(offices, ("1.0", "2.0"), strict=True)]
     statements = [sign(request, "rita") for request in asked]
-    checkpoints = [office.state.checkpoint for office in offices]
+    checkpoints = [org.state.checkpoint for org in offices]
     log = [logged.entry.data for logged in offices[0].store.entries]
     assert [failover.count_lost_or_doubled([statement], log) for statement in statements] == [0, 1]
     assert failover.count_lost_or_doubled(statements[:1], log + log) == 1

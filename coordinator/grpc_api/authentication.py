@@ -22,7 +22,7 @@ _OPEN_TO_BLOCKED_ROOT_MEMBERS: Final = ("ReadLog", "GetProposals", "PutProposal"
 """The calls needed to sign a policy. Without them, two members could lock out the whole root."""
 MIN_MAJOR_VERSION: Final = 1
 """Of callers.  docs/compatibility.md says when it may rise."""
-MAX_REFUSALS_PER_SECOND: Final = 64
+MAX_ERRORS_PER_SECOND: Final = 64
 """For the strangers of one network; later ones wait longer."""
 
 
@@ -79,7 +79,7 @@ def _check_version(metadata: Iterable[tuple[str, str | bytes]]) -> None:
 
 
 class AuthFailureThrottle:
-    """Delays the refusals of strangers, the longer the more of them come from one network."""
+    """Delays the errors of strangers, the longer the more of them come from one network."""
 
     def __init__(self, min_seconds: float) -> None:
         self._min_seconds = min_seconds
@@ -89,7 +89,7 @@ class AuthFailureThrottle:
         network = network_of(peer)
         self._waiting[network] += 1
         try:
-            await asyncio.sleep(max(self._min_seconds, self._waiting[network] / MAX_REFUSALS_PER_SECOND))
+            await asyncio.sleep(max(self._min_seconds, self._waiting[network] / MAX_ERRORS_PER_SECOND))
         finally:
             self._waiting[network] -= 1
             if not self._waiting[network]:

@@ -65,5 +65,5 @@ class ConcurrencySlot:
     async def _finish(self, work: asyncio.Future[_Result]) -> _Result:
         self._work = work
         work.add_done_callback(lambda done: done.cancelled() or done.exception())  # its caller may have gone
-        await asyncio.wait([work])  # Python 3.14's ``shield`` would log each refusal that nobody waits for
+        await asyncio.wait([work])  # Python 3.14's ``shield`` would log each error that nobody waits for
         return work.result()

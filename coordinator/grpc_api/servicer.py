@@ -14,7 +14,7 @@ from coordinator.grpc_api.log_paging import LogPager
 from coordinator.grpc_api.records import list_records, read_record
 from coordinator.grpc_api.statements import MAX_ATTACHMENTS, take_statement
 from coordinator.membership.enrollments import check_usable
-from coordinator.membership.membership import Membership, take_enrolment
+from coordinator.membership.membership import Membership, take_enrollment
 from coordinator.process.limits import MIB, Limits
 from coordinator.storage.storage import Transaction
 from coordinator.writer.writer import Writer
@@ -163,7 +163,7 @@ class CoordinatorServicer:
             pending = self._membership.roll.pending(at=self._writer.clock.now())
             return wire.GetProposalsResponse(
                 proposals=[canonical_json(each.to_json()) for each in pending.proposals],
-                enrolments=[write_envelope(each) for each in pending.enrolments],
+                enrollments=[write_envelope(each) for each in pending.enrollments],
                 invited=pending.invited,
             )
 
@@ -179,7 +179,7 @@ class CoordinatorServicer:
         return wire.GetInvitationResponse(needs_signing_key=not invitation.is_for_auditor)
 
     async def _enroll(self, request: wire.EnrollRequest, turn: ConcurrencySlot) -> Message:
-        work = partial(take_enrolment, read_envelope(request.enrolment), self._membership.organisation)
+        work = partial(take_enrollment, read_envelope(request.enrollment), self._membership.organisation)
         await turn.in_writer(self._writer, work)
         await turn.in_thread(self._membership.refresh)
         return wire.EnrollResponse()

@@ -21,7 +21,7 @@ from coordinator.storage.location import forget_location
 from coordinator.storage.migrations import migrate
 from coordinator.storage.sqlite import lock_file
 from coordinator.storage.storage import Storage, read_version
-from coordinator.storage.tables import VERSION, find_organisation
+from coordinator.storage.tables import VERSION, find_organization
 from quorumseal.errors import UserFacingError
 
 _SIDE_FILE_SUFFIXES: Final = ("-wal", "-shm", "-journal")
@@ -61,7 +61,7 @@ def write_backup(database: str, file: Path, organisation: str, *, replace: bool 
 
 def restore_backup(database: str, file: Path, organisation: str) -> tuple[LogHead | None, str | None]:
     """Replace a database with a backup; return the head of its log, and where the former database is."""
-    _spare_other_organisation(database, organisation)
+    _spare_other_organization(database, organisation)
     if target := file_of(database):
         with _draft(target) as draft:
             lock = lock_file(target)
@@ -97,15 +97,15 @@ def examine_backup(file: Path, organisation: str | None) -> tuple[str, LogHead |
         return _read_backup(file, copy, organisation)
 
 
-def _spare_other_organisation(database: str, organisation: str) -> None:
+def _spare_other_organization(database: str, organisation: str) -> None:
     """A damaged database is what a restore replaces; somebody else's is not."""
     file = file_of(database)
     try:
         if file is None or file.exists():
             with closing(Engines(database)) as engines, engines.reading() as connection:
-                find_organisation(connection, organisation)
-    except UserFacingError as refusal:
-        if refusal.code in ("coordinator.other_organisation", "coordinator.database_format"):
+                find_organization(connection, organisation)
+    except UserFacingError as error:
+        if error.code in ("coordinator.other_organization", "coordinator.database_format"):
             raise
 
 
@@ -131,7 +131,7 @@ def _copy_file(file: Path, draft: Path, how: str) -> None:
 
 
 def _examine(draft: Path, organisation: str | None, *, name: Path) -> tuple[str, LogHead | None]:
-    """Refuse a copy that the organisation could not go on with; upgrade it, and mark it as a copy."""
+    """Refuse a copy that the organization could not go on with; upgrade it, and mark it as a copy."""
     try:
         with closing(sqlite3.connect(draft)) as copy:
             (said,) = copy.execute("PRAGMA integrity_check(1)").fetchone()
@@ -167,8 +167,8 @@ def _put_aside(target: Path) -> str | None:
 
 @contextmanager
 def _temporary_file() -> Iterator[Path]:
-    with TemporaryDirectory(prefix="quorumseal-") as folder:
-        yield Path(folder) / "backup.db"
+    with TemporaryDirectory(prefix="quorumseal-") as directory:
+        yield Path(directory) / "backup.db"
 
 
 @contextmanager
@@ -185,7 +185,7 @@ def _draft(file: Path) -> Iterator[Path]:
                 Path(f"{draft}{suffix}").unlink(missing_ok=True)
     except (OSError, sqlite3.OperationalError) as error:
         reason = error.strerror if isinstance(error, OSError) else error
-        next_step = "See that the folder exists, has room, and may be written in."
+        next_step = "See that the directory exists, has room, and may be written in."
         raise _unusable(f"nothing can be written to {file.parent}: {reason}", next_step) from None
 
 

@@ -21,7 +21,7 @@ class LogHead(Frozen):
     checkpoint: bytes
     """Signed by the log's key."""
     finished: tuple[StoredLog, ...] = ()
-    """The organisation's earlier logs, the oldest first."""
+    """The organization's earlier logs, the oldest first."""
 
     @property
     def log(self) -> StoredLog:
@@ -45,8 +45,8 @@ def load_head(transaction: Transaction) -> LogHead | None:
     try:
         state = read_snapshot(snapshot, transaction)
         signed = open_log_checkpoint(checkpoint, state.policy.log)
-    except QuorumsealError as refusal:
-        raise incomplete() from refusal
+    except QuorumsealError as error:
+        raise incomplete() from error
     head = LogHead(state=state, checkpoint=checkpoint, finished=tuple(transaction.read_finished_logs()))
     tree = read_frontier(transaction, state.first, signed.size)
     if (state.size, state.checkpoint, state.ledger.tree) != (transaction.size, signed, tree):

@@ -53,7 +53,7 @@ class HighWaterMark:
             )
 
     def raise_to(self, checkpoint: Checkpoint) -> None:
-        """Remember a checkpoint, durably.  After a refusal, call it again before anything else is written."""
+        """Remember a checkpoint, durably.  After an error, call it again before anything else is written."""
         if checkpoint == self.reached and self._is_written:
             return
         self.reached, self._is_written = checkpoint, False
@@ -69,7 +69,9 @@ class HighWaterMark:
                 stream.flush()
                 os.fsync(stream.fileno())
         except OSError as error:
-            next_step = "See that its folder exists and has room, and that the coordinator may write there."
+            next_step = (
+                "See that its directory exists and has room, and that the coordinator may write there."
+            )
             raise CannotWriteError(
                 str(error.strerror), next_step, what=f"the high-water mark {file}"
             ) from None

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Brings a log back from a parcel: its lost end, or all of it.
+"""Brings a log back from a transfer file: its lost end, or all of it.
 
-Whoever made the parcel is not trusted: each entry passes the rules, and each log ends in a checkpoint that
+Whoever made the transfer file is not trusted: each entry passes the rules, and each log ends in a checkpoint that
 its own key signed.  It is one transaction, so it may run beside a coordinator.
 """
 
@@ -24,13 +24,13 @@ from quorumseal.terminal.untrusted_text import as_word
 from quorumseal.wire.transfer_files import Item
 from quorumseal.wire.transport import LogPage
 
-_ANOTHER_PARCEL: Final = "Have a member make another: quorumseal fetch --log FILE"
+_ANOTHER_TRANSFER: Final = "Have a member make another: quorumseal fetch --log FILE"
 _ENTRIES_PER_WRITE: Final = 200
 """PostgreSQL ends a transaction that is silent for a few seconds."""
 
 
-def organisation_in(items: Iterable[Item]) -> str:
-    """Return whose log a parcel holds, by its own word."""
+def organization_in(items: Iterable[Item]) -> str:
+    """Return whose log a transfer file holds, by its own word."""
     for item in items:
         if isinstance(item, LogPage) and item.entries and not item.start:
             entry = read_entry(item.entries[0])
@@ -121,4 +121,4 @@ def _check_signed(head: LogHead) -> None:
 
 
 def _unusable(reason: str) -> UserFacingError:
-    return UserFacingError("backup.unusable", f"this file cannot be restored: {reason}", _ANOTHER_PARCEL)
+    return UserFacingError("backup.unusable", f"this file cannot be restored: {reason}", _ANOTHER_TRANSFER)

@@ -45,7 +45,7 @@ _WATCHED: Final = "checkpoint that a coordinator had seen"
 
 
 class RollbackDetector:
-    """Only ``hear`` and ``refusal`` are for other threads than the writer's."""
+    """Only ``hear`` and ``error`` are for other threads than the writer's."""
 
     def __init__(self, mark: HighWaterMark) -> None:
         self.mark = mark
@@ -65,7 +65,7 @@ class RollbackDetector:
         self._unsaved: dict[str, bytes] = {}
 
     @property
-    def refusal(self) -> UserFacingError | None:
+    def error(self) -> UserFacingError | None:
         return self.loss or self._waiting
 
     @property
@@ -112,7 +112,7 @@ class RollbackDetector:
 
     def watch(self, head: LogHead | None, *, is_synchronous: bool) -> None:
         """Remember the examined database for the next failover.  The head must already be replicated."""
-        is_complete = self.refusal is None and not self._has_moved
+        is_complete = self.error is None and not self._has_moved
         self._watched_location = self._location if is_complete and is_synchronous else None
         if is_complete and head is not None:
             self._watched_checkpoint = head.state.checkpoint
@@ -125,7 +125,7 @@ class RollbackDetector:
         if self._has_moved:
             self._store_answers(transaction, head)
             self._waiting = _find_wait(transaction, head)
-            if self.refusal is None:
+            if self.error is None:
                 remember_location(transaction.connection)
                 self._has_moved = False
         self.watch(head, is_synchronous=is_synchronous(transaction.connection))
@@ -230,7 +230,7 @@ def find_rewind(storage: Storage, high_water_mark: Path | None) -> UserFacingErr
     detector.mark.load()  # first, for a running coordinator raises it after the database
     with storage.reading() as transaction:
         detector.examine(transaction, load_head(transaction))
-    return detector.refusal
+    return detector.error
 
 
 def share_loss_at_start(storage: Storage, high_water_mark: Path) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An enrolment brings keys on the word of an invitation, which it uses up, or of a signer's listed key."""
+"""An enrollment brings keys on the word of an invitation, which it uses up, or of a signer's listed key."""
 
 from datetime import datetime, timedelta
 from typing import Final
@@ -25,27 +25,27 @@ def check_usable(invitation: EnrollmentCredential, roll: MemberDirectory, *, at:
     require(invitation.expires is None or at < invitation.expires, "invitation.expired")
 
 
-def enrol(
+def enroll(
     transaction: Transaction,
     roll: MemberDirectory,
     envelope: Envelope,
-    enrolment: Enrollment,
+    enrollment: Enrollment,
     *,
     at: datetime,
 ) -> None:
-    """Keep an enrolment that all its keys have signed.  The same keys again are harmless."""
-    voucher = roll.papers.vouchers.get(enrolment.voucher.id)
+    """Keep an enrollment that all its keys have signed.  The same keys again are harmless."""
+    voucher = roll.papers.vouchers.get(enrollment.voucher.id)
     if voucher is None or not voucher.is_invitation:
-        voucher = _own_key_as_voucher(enrolment, roll)
-    elif not voucher.is_withdrawn and keys_of(voucher.enrolment) == keys_of(enrolment):
+        voucher = _own_key_as_voucher(enrollment, roll)
+    elif not voucher.is_withdrawn and keys_of(voucher.enrollment) == keys_of(enrollment):
         return
     else:
         check_usable(voucher, roll, at=at)
-    require((enrolment.name, enrolment.voucher) == (voucher.name, voucher.key), "enrolment.voucher")
-    require((enrolment.key is None) == voucher.is_for_auditor, "enrolment.keys")
-    page = enrolment.key.application if enrolment.key and enrolment.key.is_passkey else None
-    require(page == voucher.page, "enrolment.keys")
-    _check_free(enrolment, roll)
+    require((enrollment.name, enrollment.voucher) == (voucher.name, voucher.key), "enrollment.voucher")
+    require((enrollment.key is None) == voucher.is_for_auditor, "enrollment.keys")
+    page = enrollment.key.application if enrollment.key and enrollment.key.is_passkey else None
+    require(page == voucher.page, "enrollment.keys")
+    _check_free(enrollment, roll)
     put(transaction, voucher.key.id, replace(voucher, envelope=envelope, had=roll.listed.get(voucher.name)))
 
 
@@ -75,29 +75,29 @@ def tend_vouchers(transaction: Transaction, roll: MemberDirectory, *, at: dateti
             put(transaction, name, replace(voucher, is_over=True))
 
 
-def _own_key_as_voucher(enrolment: Enrollment, roll: MemberDirectory) -> EnrollmentCredential:
+def _own_key_as_voucher(enrollment: Enrollment, roll: MemberDirectory) -> EnrollmentCredential:
     """Refuse an agent key: it lies on disk, and approves nothing."""
-    key, state = enrolment.voucher, roll.state
+    key, state = enrollment.voucher, roll.state
     signers = () if state is None else (*state.policy.signers, *state.root.signers)
-    if not any(each.name == enrolment.name and key in each.keys for each in signers):
-        raise QuorumsealError("enrolment.voucher")
-    require(key.id not in roll.blocked, "key.blocked", signer=enrolment.name)
-    return EnrollmentCredential(name=enrolment.name, key=key)
+    if not any(each.name == enrollment.name and key in each.keys for each in signers):
+        raise QuorumsealError("enrollment.voucher")
+    require(key.id not in roll.blocked, "key.blocked", signer=enrollment.name)
+    return EnrollmentCredential(name=enrollment.name, key=key)
 
 
-def _check_free(enrolment: Enrollment, roll: MemberDirectory) -> None:
+def _check_free(enrollment: Enrollment, roll: MemberDirectory) -> None:
     """Refuse a key that is another's, or serves another purpose.  One may keep one's own."""
-    owners = _owners_of_keys(roll, but=enrolment.voucher.id)
-    for key, purpose in ((enrolment.key, "signs"), (enrolment.agent_key, "calls")):
+    owners = _owners_of_keys(roll, but=enrollment.voucher.id)
+    for key, purpose in ((enrollment.key, "signs"), (enrollment.agent_key, "calls")):
         if key is not None:
-            require(key.id not in roll.blocked, "key.blocked", signer=enrolment.name)
-            require(owners.get(key.id) in (None, (enrolment.name, purpose)), "key.taken")
+            require(key.id not in roll.blocked, "key.blocked", signer=enrollment.name)
+            require(owners.get(key.id) in (None, (enrollment.name, purpose)), "key.taken")
 
 
 def _owners_of_keys(roll: MemberDirectory, *, but: str | None) -> dict[str, tuple[str, str]]:
-    """Return name and purpose of each key that is in use, apart from those of one voucher's enrolment."""
+    """Return name and purpose of each key that is in use, apart from those of one voucher's enrollment."""
     owners = {name: ("", "invites") for name, each in roll.papers.vouchers.items() if each.is_invitation}
-    for each in roll.enrolments:
+    for each in roll.enrollments:
         if each.voucher.id != but:
             owners |= {} if each.agent_key is None else {each.agent_key.id: (each.name, "calls")}
             owners |= {} if each.key is None else {each.key.id: (each.name, "signs")}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who may call, and which enrolments wait for a policy.  That follows from the papers and the policy."""
+"""Who may call, and which enrollments wait for a policy.  That follows from the papers and the policy."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterator
@@ -48,7 +48,7 @@ class MemberDirectory:
         self.listed = {name: frozenset(keys) for name, keys in listed.items()}
         """The ids of each name's signing keys and agent keys."""
         self.standing = {name: each for name, each in papers.vouchers.items() if not self._has_ended(each)}
-        self.enrolments = tuple(found for each in self.standing.values() if (found := each.enrolment))
+        self.enrollments = tuple(found for each in self.standing.values() if (found := each.enrollment))
 
     def is_of(self, papers: MembershipSnapshot, state: LogState | None) -> bool:
         """Whether these would make the same roll."""
@@ -84,19 +84,19 @@ class MemberDirectory:
         kept = sorted(self.papers.proposals.values(), key=lambda each: each.at)
         return PendingPolicyChanges(
             proposals=tuple(each.proposal for each in kept),
-            enrolments=tuple(each.envelope for each in vouchers if each.envelope is not None),
+            enrollments=tuple(each.envelope for each in vouchers if each.envelope is not None),
             invited=tuple(sorted(invited)),
         )
 
     def _door_keys(self) -> Iterator[tuple[str, Key, str, bool]]:
-        # An invitation that is over still gets in, to be told why it enrols nobody.
+        # An invitation that is over still gets in, to be told why it enrolls nobody.
         for each in self.papers.vouchers.values():
             if each.is_invitation and each.page is None:  # a changed page could keep its code
                 yield each.name, each.key, f"invitation of {each.name} by {each.sponsor}", True
         # What a signer's own key vouches for waits for the root: a thief would keep a door open by it.
         for each in self.standing.values():
-            if each.is_invitation and each.enrolment is not None and each.enrolment.agent_key is not None:
-                yield each.name, each.enrolment.agent_key, f"{each.name} by {each.sponsor}", False
+            if each.is_invitation and each.enrollment is not None and each.enrollment.agent_key is not None:
+                yield each.name, each.enrollment.agent_key, f"{each.name} by {each.sponsor}", False
         for agent in () if self.state is None else agent_keys_of(self.state.policy):
             yield agent.name, agent.key, agent.key.id, False
 
@@ -109,16 +109,16 @@ class MemberDirectory:
             and voucher.sponsor_key not in self.listed.get(voucher.sponsor, frozenset()) - self.blocked
         ):
             return True
-        if voucher.sponsor is None and voucher.enrolment is None:
+        if voucher.sponsor is None and voucher.enrollment is None:
             return False
         had, has = voucher.had or frozenset(), self.listed.get(voucher.name)
         if has is None:
             return voucher.had is not None
-        brought = {key.id for key in keys_of(voucher.enrolment)}
+        brought = {key.id for key in keys_of(voucher.enrollment)}
         is_settled = not has <= had or (bool(brought) and brought <= has)
         return is_settled or not {voucher.key.id, *brought}.isdisjoint(self.blocked | (had - has))
 
 
-def keys_of(enrolment: Enrollment | None) -> tuple[Key, ...]:
-    """Return the keys that an enrolment brings."""
-    return () if enrolment is None else enrolment.keys
+def keys_of(enrollment: Enrollment | None) -> tuple[Key, ...]:
+    """Return the keys that an enrollment brings."""
+    return () if enrollment is None else enrollment.keys

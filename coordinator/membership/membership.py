@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import Final
 
 from coordinator.log.head import LogHead, load_head
-from coordinator.membership.enrollments import enrol, take_sponsored, tend_vouchers
+from coordinator.membership.enrollments import enroll, take_sponsored, tend_vouchers
 from coordinator.membership.members import Caller, MemberDirectory
 from coordinator.membership.proposals import (
     adopt_first_valid,
@@ -21,14 +21,14 @@ from coordinator.writer.writer import Batch, Writer
 from quorumseal.errors import QuorumsealError, require
 from quorumseal.frozen import Frozen
 from quorumseal.proofs.signatures.dsse import Envelope
-from quorumseal.rules.proposals import Proposal, open_enrolment
+from quorumseal.rules.proposals import Proposal, open_enrollment
 
 _POLL_SECONDS: Final = 0.4
 """Shorter than a stranger's wait, so that a new invitation works at once."""
 
 
 class _Reading(Frozen):
-    """The papers, and the head of the same moment: a policy ends enrolments as it is stored."""
+    """The papers, and the head of the same moment: a policy ends enrollments as it is stored."""
 
     papers: MembershipSnapshot
     stored: LogHead | None = None
@@ -122,10 +122,10 @@ def _roll_of(batch: Batch) -> MemberDirectory:
     return MemberDirectory(load_papers(batch.transaction), batch.step.state)
 
 
-def take_enrolment(envelope: Envelope, organisation: str, batch: Batch) -> None:
-    enrolment = open_enrolment(envelope)
-    require(enrolment.organisation == organisation, "enrolment.voucher")
-    enrol(batch.transaction, _roll_of(batch), envelope, enrolment, at=batch.step.at)
+def take_enrollment(envelope: Envelope, organisation: str, batch: Batch) -> None:
+    enrollment = open_enrollment(envelope)
+    require(enrollment.organisation == organisation, "enrollment.voucher")
+    enroll(batch.transaction, _roll_of(batch), envelope, enrollment, at=batch.step.at)
     tend(batch)
 
 

@@ -57,7 +57,7 @@ def invite(
 
 
 def withdraw(transaction: Transaction, name: str) -> bool:
-    """End a name's invitations, and its enrolments that no policy lists.  Say if there were any."""
+    """End a name's invitations, and its enrollments that no policy lists.  Say if there were any."""
     vouchers = load_papers(transaction).vouchers.values()
     ending = [each for each in vouchers if each.name == name and not (each.is_over or each.is_withdrawn)]
     for each in ending:

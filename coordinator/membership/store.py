@@ -38,7 +38,7 @@ class BootstrapConfig(MembershipItem):
 
 
 class EnrollmentCredential(MembershipItem):
-    """A key that vouches for one enrolment: an invitation's, or a signer's own.  Its id is its name."""
+    """A key that vouches for one enrollment: an invitation's, or a signer's own.  Its id is its name."""
 
     KIND = "voucher"
 
@@ -48,7 +48,7 @@ class EnrollmentCredential(MembershipItem):
     """Only an invitation does."""
     is_for_auditor: bool = False
     page: str | None = None
-    """It enrols a passkey of the page with this origin, and nothing else."""
+    """It enrolls a passkey of the page with this origin, and nothing else."""
     sponsor: Name | None = None
     """The colleague whose block has brought this invitation."""
     sponsor_key: Digest | None = None
@@ -64,8 +64,8 @@ class EnrollmentCredential(MembershipItem):
         return self.expires is not None
 
     @property
-    def enrolment(self) -> Enrollment | None:
-        return None if self.envelope is None else _read_enrolment(self.envelope.payload)
+    def enrollment(self) -> Enrollment | None:
+        return None if self.envelope is None else _read_enrollment(self.envelope.payload)
 
 
 class StoredProposal(MembershipItem):
@@ -78,7 +78,7 @@ class StoredProposal(MembershipItem):
     accounts: tuple[str, ...] = ()
     """Whose room it takes: that of all who have sent it.  Nobody's if the coordinator has drafted it."""
     drafted_from: Digest | None = None
-    """Of a founding: it is drafted anew when the policy file or an enrolment changes."""
+    """Of a founding: it is drafted anew when the policy file or an enrollment changes."""
 
 
 class MembershipSnapshot(Frozen):
@@ -122,5 +122,5 @@ def _load(transaction: Transaction, kind: type[_Paper]) -> dict[str, _Paper]:
 
 
 @lru_cache(maxsize=MAX_SIGNERS)
-def _read_enrolment(payload: bytes) -> Enrollment:
+def _read_enrollment(payload: bytes) -> Enrollment:
     return read_payload(payload, Enrollment)

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Final
 
 from coordinator.log.backup import write_backup
-from coordinator.server.settings import add_folder_option, in_folder, read_settings
+from coordinator.server.settings import add_directory_option, in_directory, read_settings
 from quorumseal.errors import ExitCode
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text
@@ -22,13 +22,13 @@ The coordinator may run meanwhile. Its keys and settings are not in a backup."""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("file", metavar="FILE", help="a new file; in a folder, it is named after the time")
-    add_folder_option(parser)
+    parser.add_argument("file", metavar="FILE", help="a new file; in a directory, it is named after the time")
+    add_directory_option(parser)
 
 
 def run(arguments: Namespace) -> int:
-    with in_folder(arguments.data_dir) as folder:
-        settings, file = read_settings(folder), Path(arguments.file)
+    with in_directory(arguments.data_dir) as directory:
+        settings, file = read_settings(directory), Path(arguments.file)
         if os.path.isdir(file):  # noqa: PTH112 - pathlib raises where it may not look
             file /= f"{settings.organisation}-{datetime.now(UTC):%Y-%m-%d-%H%M%S}.backup"
         head = write_backup(settings.database, file, settings.organisation)
@@ -38,6 +38,6 @@ def run(arguments: Namespace) -> int:
         return ExitCode.DONE
     screen, name = Screen(sys.stdout), as_word(str(file))
     screen.say(Severity.FACT, f"{name} is a backup of {count_text(entries, 'entry', 'entries')}")
-    screen.add("Keep it on another machine. It has no key: copy the folder's keys apart.")
-    screen.command("To go back to it:", settings.folder.command(f"coordinator restore {name}"))
+    screen.add("Keep it on another machine. It has no key: copy the directory's keys apart.")
+    screen.command("To go back to it:", settings.directory.command(f"coordinator restore {name}"))
     return ExitCode.DONE

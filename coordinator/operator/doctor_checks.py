@@ -43,8 +43,8 @@ _MIN_FREE_BYTES: Final = 64 << 20
 _LOW_FREE_BYTES: Final = 1 << 30
 
 
-def examine(folder: Path) -> Iterator[DiagnosticResult]:
-    settings = read_settings(DataDirectory(path=folder, is_named=folder != DataDirectory.usual().path))
+def examine(directory: Path) -> Iterator[DiagnosticResult]:
+    settings = read_settings(DataDirectory(path=directory, is_named=directory != DataDirectory.usual().path))
     at = datetime.now(UTC)
     said = set[str]()  # the running coordinator and its database may tell of the same fault
     # The first fault becomes the last line, and "Start it" helps only when nothing else is wrong.
@@ -52,8 +52,8 @@ def examine(folder: Path) -> Iterator[DiagnosticResult]:
         found: list[DiagnosticResult] = []
         try:
             found.extend(part(settings, at))
-        except UserFacingError as refusal:
-            found.append(refused(settings.folder.complete(refusal)))
+        except UserFacingError as error:
+            found.append(refused(settings.directory.complete(error)))
         yield from (each for each in found if each.says not in said)
         said.update(each.says for each in found)
 
@@ -72,12 +72,12 @@ def _examine_process(settings: CoordinatorSettings, _: datetime) -> Iterator[Dia
     except OSError as error:
         next_step = "End the program that listens there, or change listen in the settings."
         yield wrong(f"It cannot listen on {settings.listen}: {os.strerror(error.errno or 0)}", next_step)
-    yield wrong("It does not run", "Start it", settings.folder.command("coordinator run"))
+    yield wrong("It does not run", "Start it", settings.directory.command("coordinator run"))
 
 
 def _examine_running(settings: CoordinatorSettings, health: Health) -> Iterator[DiagnosticResult]:
     yield fine(f"It {'serves' if health.is_serving else 'stands by'} on {settings.listen}")
-    yield from (refused(settings.folder.complete(each)) for each in health.faults)
+    yield from (refused(settings.directory.complete(each)) for each in health.faults)
     if not health.is_serving:
         yield from _examine_other_coordinator(settings)
     tls = read_tls(settings.tls_certificate, settings.tls_key)
@@ -97,7 +97,7 @@ def _examine_other_coordinator(settings: CoordinatorSettings) -> Iterator[Diagno
                 "coordinator's running log to see why it does not take over.",
             )
         if rewind := find_rewind(storage, settings.high_water_mark):
-            yield refused(settings.folder.complete(rewind))
+            yield refused(settings.directory.complete(rewind))
 
 
 def _examine_replication(storage: Storage) -> list[DiagnosticResult]:
@@ -162,10 +162,10 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
         return
     yield fine(f"The log of {settings.organisation} has {count_text(state.size, 'entry', 'entries')}")
     yield _judge_policy(state, at)
-    if isinstance(state.terms, Unreadable):
+    if isinstance(state.settings, Unreadable):
         says = "This version cannot read the policy's settings, so it accepts no releases or policy changes"
         yield wrong(says, "Upgrade Quorumseal on this machine")
-    elif state.terms.jobs:
+    elif state.settings.jobs:
         yield fine(f"Jobs ask with --as-job {address_for_jobs(settings)}")
     for proposal in (each for each in pending.proposals if each.policy.log.key != state.policy.log.key):
         awaited = names_text(awaited_signers(proposal, state), "or")
@@ -177,7 +177,7 @@ def _examine_database(settings: CoordinatorSettings, at: datetime) -> Iterator[D
             yield warning(says, "They run", "quorumseal policy sign")
         if proposal.policy.log.key not in settings.public_log_keys():
             next_step = "Before they sign, copy it here, and add it to log_key in the settings."
-            yield warning("This folder lacks that new key", next_step)
+            yield warning("This directory lacks that new key", next_step)
     if standbys := [visible(each.machine) for each in coordinators if not each.writes]:
         yield fine(f"Standing by: {names_text(standbys)}")
 
@@ -188,7 +188,7 @@ def _judge_founding(settings: CoordinatorSettings, pending: PendingPolicyChanges
         awaited = names_text(awaited_signers(pending.proposals[0], None))
         return warning(f"{says}: it waits for {awaited} to sign", "They run", "quorumseal join")
     waits = f": it waits for {names_text(pending.invited)} to join" if pending.invited else ""
-    again = settings.folder.command(f"coordinator invite {min(pending.invited, default='NAME')}")
+    again = settings.directory.command(f"coordinator invite {min(pending.invited, default='NAME')}")
     return warning(says + waits, "For an invitation that is lost or too old", again)
 
 
@@ -231,7 +231,7 @@ def _examine_places(settings: CoordinatorSettings, _: datetime) -> Iterator[Diag
         there = next(each for each in (place, *place.parents) if os.path.exists(each))  # noqa: PTH110
         name, free = as_word(str(place)), shutil.disk_usage(there).free
         if not (there.is_dir() and os.access(there, os.W_OK | os.X_OK)):
-            yield wrong(f"It cannot write in {name}", "Make its user the owner, or name another folder.")
+            yield wrong(f"It cannot write in {name}", "Make its user the owner, or name another directory.")
         elif free < _LOW_FREE_BYTES:
             judge = warning if free > _MIN_FREE_BYTES else wrong
             yield judge(f"Only {free >> 20} MiB are free in {name}", "Make room there.")

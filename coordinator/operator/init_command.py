@@ -11,14 +11,14 @@ from typing import Final
 from coordinator.operator.invitations import SECRET_WARNING, draw_invitations, invite_all
 from coordinator.operator.new_data_dir import (
     add_layout_options,
-    making_folder,
+    making_directory,
     open_unused_database,
     read_layout,
     write_new_file,
 )
 from coordinator.server.addresses import is_loopback
 from coordinator.server.bootstrap import offer_founding, read_policy_file
-from coordinator.server.settings import POLICY_FILE, CoordinatorSettings, add_folder_option, in_folder
+from coordinator.server.settings import POLICY_FILE, CoordinatorSettings, add_directory_option, in_directory
 from quorumseal.cli.options import read_name
 from quorumseal.errors import ExitCode, UserFacingError
 from quorumseal.governance.bootstrap import read_founders, suggest_policy_file
@@ -28,7 +28,7 @@ from quorumseal.terminal.untrusted_text import as_word
 from quorumseal.wire.invitations import Invitation
 
 ABOUT: Final = """\
-Set up a coordinator's folder, and print an invitation for each founder. They
+Set up a coordinator's directory, and print an invitation for each founder. They
 make their keys on their own machines, and sign the first policy there.
 
   quorumseal coordinator init acme --product widget \\
@@ -37,7 +37,7 @@ make their keys on their own machines, and sign the first policy there.
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("organization", metavar="ORGANISATION", type=read_name, help="such as acme")
+    parser.add_argument("organization", metavar="ORGANIZATION", type=read_name, help="such as acme")
     parser.add_argument(
         "--product", metavar="NAME", type=read_name, action="append", default=[], help="what is released"
     )
@@ -51,8 +51,8 @@ def add_arguments(parser: ArgumentParser) -> None:
     )
     parser.add_argument("--policy", metavar="FILE", help="your own policy.toml, instead of those two")
     add_layout_options(parser)
-    add_folder_option(parser)
-    parser.add_argument("--drill", action="store_true", help=SUPPRESS)
+    add_directory_option(parser)
+    parser.add_argument("--demo", action="store_true", help=SUPPRESS)
 
 
 def run(arguments: Namespace) -> int:
@@ -62,16 +62,21 @@ def run(arguments: Namespace) -> int:
         reason = f"{as_word(arguments.policy)} is for {organisation}, not for {arguments.organization}"
         raise UserFacingError("usage.arguments", reason, "Correct one of the two names.")
     with (
-        in_folder(arguments.data_dir) as folder,
-        making_folder(folder, organisation, read_layout(arguments)) as settings,
+        in_directory(arguments.data_dir) as directory,
+        making_directory(directory, organisation, read_layout(arguments)) as settings,
     ):
-        write_new_file(folder, POLICY_FILE, policy_file.encode())
+        write_new_file(directory, POLICY_FILE, policy_file.encode())
         with closing(open_unused_database(settings)) as storage, storage.writing() as transaction:
             invitations = invite_all(transaction, settings, offer_founding(transaction, settings))
     if arguments.json:
         lines = {name: str(each) for name, each in invitations.items()}
         print_json(
-            {"done": True, "folder": str(folder.path), "address": settings.address, "invitations": lines}
+            {
+                "done": True,
+                "directory": str(directory.path),
+                "address": settings.address,
+                "invitations": lines,
+            }
         )
     else:
         _draw(settings, invitations)
@@ -79,7 +84,7 @@ def run(arguments: Namespace) -> int:
 
 
 def _choose_policy_file(arguments: Namespace) -> str:
-    if arguments.policy is not None and not (arguments.product or arguments.signer or arguments.drill):
+    if arguments.policy is not None and not (arguments.product or arguments.signer or arguments.demo):
         return read_policy_file(arguments.policy)
     if arguments.policy is not None or not (arguments.product and arguments.signer):
         reason = "It takes --product and a --signer for each founder, or else only --policy"
@@ -88,7 +93,7 @@ def _choose_policy_file(arguments: Namespace) -> str:
     for name, roles in arguments.signer:
         roles_of[name] |= roles
     products = list(dict.fromkeys(arguments.product))
-    return suggest_policy_file(arguments.organization, products, roles_of, drill=arguments.drill)
+    return suggest_policy_file(arguments.organization, products, roles_of, demo=arguments.demo)
 
 
 def _read_signer(text: str) -> tuple[str, set[str]]:
@@ -99,9 +104,10 @@ def _read_signer(text: str) -> tuple[str, set[str]]:
 
 
 def _draw(settings: CoordinatorSettings, invitations: Mapping[str, Invitation]) -> None:
-    screen, folder = Screen(sys.stdout), settings.folder
+    screen, directory = Screen(sys.stdout), settings.directory
     screen.say(
-        Severity.FACT, f"The coordinator of {settings.organisation} is set up in {as_word(str(folder.path))}"
+        Severity.FACT,
+        f"The coordinator of {settings.organisation} is set up in {as_word(str(directory.path))}",
     )
     if all(map(is_loopback, settings.address.split(","))):
         screen.say(
@@ -111,4 +117,4 @@ def _draw(settings: CoordinatorSettings, invitations: Mapping[str, Invitation]) 
     screen.line(f"Send each founder their line. {SECRET_WARNING}")
     draw_invitations(screen, invitations.values())
     screen.line()
-    screen.command("Before they join, run it:", folder.command("coordinator run"))
+    screen.command("Before they join, run it:", directory.command("coordinator run"))

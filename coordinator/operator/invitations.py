@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Invitations to the coordinator of a folder, and how they are shown."""
+"""Invitations to the coordinator of a directory, and how they are shown."""
 
 from collections.abc import Iterable
 from datetime import UTC, datetime

@@ -13,8 +13,8 @@ from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
     POLICY_FILE,
     CoordinatorSettings,
-    add_folder_option,
-    in_folder,
+    add_directory_option,
+    in_directory,
     read_settings,
 )
 from coordinator.storage.storage import Storage
@@ -38,12 +38,12 @@ def add_arguments(parser: ArgumentParser) -> None:
     how.add_argument("--auditor", action="store_true", help="they only read, and need no signing key")
     how.add_argument("--phone", action="store_true", help="they approve with a passkey, and install nothing")
     how.add_argument("--withdraw", action="store_true", help="end their invitation, and what it has let in")
-    add_folder_option(parser)
+    add_directory_option(parser)
 
 
 def run(arguments: Namespace) -> int:
-    with in_folder(arguments.data_dir) as folder:
-        settings = read_settings(folder)
+    with in_directory(arguments.data_dir) as directory:
+        settings = read_settings(directory)
         with closing(Storage(settings.database, settings.organisation)) as storage:
             if arguments.withdraw:
                 _withdraw(storage, arguments.name, as_json=arguments.json)
@@ -76,7 +76,7 @@ def _invite_passkey(settings: CoordinatorSettings, storage: Storage, name: str, 
         reason = f"{settings.organisation} is not founded yet, and founders need keys of their own"
         raise UserFacingError("usage.arguments", reason, "Invite phones after the founding.")
     inviter = import_part("passkey inviter")
-    page = inviter.read_page(settings.folder.settings_file)
+    page = inviter.read_page(settings.directory.settings_file)
     with storage.writing() as transaction:
         invitations = invite_all(transaction, settings, [name], page=page)
     inviter.show_invitation(invitations[name], page, as_json=as_json)
@@ -90,7 +90,7 @@ def _not_before_founding(settings: CoordinatorSettings, name: str, *, auditor: b
     return UserFacingError(
         "usage.arguments",
         f"{settings.organisation} is not founded yet, and {name} is no founder",
-        f"Wait for the founding; or add them to {as_word(str(settings.folder.path / POLICY_FILE))}, and:",
+        f"Wait for the founding; or add them to {as_word(str(settings.directory.path / POLICY_FILE))}, and:",
         command=f"quorumseal coordinator invite {name}",
     )
 

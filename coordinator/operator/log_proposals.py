@@ -17,15 +17,15 @@ from quorumseal.proofs.strict_json.values import cut_to_milliseconds
 
 
 def make_log_key(settings: CoordinatorSettings) -> str:
-    """Make a key in the folder, and return its name.  No name comes twice: a running coordinator knows it."""
+    """Make a key in the directory, and return its name.  No name comes twice: a running coordinator knows it."""
     name = f"log-{datetime.now(UTC):%Y-%m-%d}-{os.urandom(2).hex()}.key"
     locked_by = settings.passphrase_file
     create_key_file(
         settings.source_of(name), None if locked_by is None else read_passphrase(str(locked_by), "")
     )
     if os.geteuid() == 0:  # a service runs as a user of its own, and has to read what root has made
-        folder = settings.folder.path.stat()
-        os.chown(settings.source_of(name), folder.st_uid, folder.st_gid, follow_symlinks=False)
+        directory = settings.directory.path.stat()
+        os.chown(settings.source_of(name), directory.st_uid, directory.st_gid, follow_symlinks=False)
     return name
 
 

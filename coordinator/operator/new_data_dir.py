@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A new coordinator's folder: where it is reached, its keys and its settings."""
+"""A new coordinator's directory: where it is reached, its keys and its settings."""
 
 import os
 import shutil
@@ -45,7 +45,7 @@ _DATABASE: Final = "coordinator.db"
 _LOG_KEY, _TLS_KEY, _CERTIFICATE, _MARK = "log.key", "tls.key", "certificate.pem", "high-water-mark"
 _OWN_FILES: Final = (SETTINGS_FILE, POLICY_FILE, _DATABASE, _LOG_KEY, _TLS_KEY, _CERTIFICATE, _MARK)
 _SETTINGS: Final = """\
-# The operator's manual explains each setting.  Paths begin in this folder.
+# The operator's manual explains each setting.  Paths begin in this directory.
 {organisation}
 {address}  # where agents reach it; invitations name it
 {listen}
@@ -62,7 +62,7 @@ _SETTINGS: Final = """\
 
 
 class DataDirOptions(Frozen):
-    """The options of a new folder.  None takes the default."""
+    """The options of a new directory.  None takes the default."""
 
     address: str | None
     listen: str | None
@@ -85,7 +85,7 @@ def add_layout_options(parser: ArgumentParser) -> None:
         "--database", metavar="URL", type=_read_database, help="postgresql://USER@HOST/NAME; default: a file"
     )
     parser.add_argument(
-        "--publish-to", metavar="DIR", help="where bundles go; default: published/ in its folder"
+        "--publish-to", metavar="DIR", help="where bundles go; default: published/ in its directory"
     )
     parser.add_argument("--passphrase-file", metavar="FILE", help="lock the log's key with this passphrase")
 
@@ -101,65 +101,69 @@ def read_layout(arguments: Namespace) -> DataDirOptions:
 
 
 @contextmanager
-def making_folder(
-    folder: DataDirectory, organisation: str, layout: DataDirOptions
+def making_directory(
+    directory: DataDirectory, organisation: str, layout: DataDirOptions
 ) -> Iterator[CoordinatorSettings]:
     """Make keys and settings, and yield them.  If the caller fails, all that was made is removed."""
     address, listen = _choose_addresses(layout)
-    if taken := [name for name in _OWN_FILES if os.path.lexists(folder.path / name)]:
-        reason = f"{as_word(str(folder.path / taken[0]))} is there already, and nothing is overwritten"
-        raise UserFacingError("usage.exists", reason, "Name another folder with --data-dir.")
-    is_new = not os.path.lexists(folder.path)
+    if taken := [name for name in _OWN_FILES if os.path.lexists(directory.path / name)]:
+        reason = f"{as_word(str(directory.path / taken[0]))} is there already, and nothing is overwritten"
+        raise UserFacingError("usage.exists", reason, "Name another directory with --data-dir.")
+    is_new = not os.path.lexists(directory.path)
     try:
-        _make_private_folder(folder.path)
-        # The first file is the claim: of two commands at once, the loser must not clear the winner's folder.
-        write_new_file(folder, SETTINGS_FILE, _settings_text(organisation, address, listen, layout).encode())
+        _make_private_directory(directory.path)
+        # The first file is the claim: of two commands at once, the loser must not clear the winner's directory.
+        write_new_file(
+            directory, SETTINGS_FILE, _settings_text(organisation, address, listen, layout).encode()
+        )
     except UserFacingError:
         if is_new:
             with suppress(OSError):
-                folder.path.rmdir()
+                directory.path.rmdir()
         raise
     try:
         passphrase = read_passphrase(layout.passphrase_file, "") if layout.passphrase_file else None
-        create_key_file(str(folder.path / _LOG_KEY), passphrase)
+        create_key_file(str(directory.path / _LOG_KEY), passphrase)
         tls = make_self_signed(dict.fromkeys([SERVER_NAME, *map(host_of, address.split(","))]))
-        write_new_file(folder, _TLS_KEY, tls.key)
-        write_new_file(folder, _CERTIFICATE, tls.certificate)
-        yield read_settings(folder)
+        write_new_file(directory, _TLS_KEY, tls.key)
+        write_new_file(directory, _CERTIFICATE, tls.certificate)
+        yield read_settings(directory)
     except BaseException:
         if is_new:
-            shutil.rmtree(folder.path, ignore_errors=True)
+            shutil.rmtree(directory.path, ignore_errors=True)
         for name in (*_OWN_FILES, f"{_DATABASE}-wal", f"{_DATABASE}-shm"):
             with suppress(OSError):
-                (folder.path / name).unlink()
+                (directory.path / name).unlink()
         raise
 
 
 def open_unused_database(settings: CoordinatorSettings) -> Storage:
-    """Refuse one that has a log, or that another folder is founding in."""
+    """Refuse one that has a log, or that another directory is founding in."""
     storage = Storage(settings.database, settings.organisation, create=True)
     with ExitStack() as unless_returned:
         unless_returned.callback(storage.close)
         with storage.reading() as transaction:
             if transaction.size or load_papers(transaction).founding is not None:
                 reason = f"Another coordinator of {settings.organisation} uses that database"
-                next_step = "Name an empty one. For a standby, copy the first coordinator's folder instead."
+                next_step = (
+                    "Name an empty one. For a standby, copy the first coordinator's directory instead."
+                )
                 raise UserFacingError("usage.exists", reason, next_step)
         unless_returned.pop_all()
     return storage
 
 
-def write_new_file(folder: DataDirectory, name: str, data: bytes) -> None:
-    with creating_file(str(folder.path / name), replace=False) as file:
+def write_new_file(directory: DataDirectory, name: str, data: bytes) -> None:
+    with creating_file(str(directory.path / name), replace=False) as file:
         file.write(data)
 
 
-def _make_private_folder(path: Path) -> None:
+def _make_private_directory(path: Path) -> None:
     try:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
     except OSError as error:
         reason = f"Nothing can be written in {as_word(str(path))}: {error.strerror}"
-        next_step = "Mend that, or name another folder with --data-dir."
+        next_step = "Mend that, or name another directory with --data-dir."
         raise UserFacingError("usage.file", reason, next_step) from None
 
 

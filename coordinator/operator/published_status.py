@@ -39,22 +39,22 @@ def is_status_file(file: Path) -> bool:
 
 
 def find_status_files(settings: CoordinatorSettings, files: Sequence[Path]) -> list[Path]:
-    """Return the status files among ``files``, and those in the folders that the coordinator publishes to."""
-    published = (folder / STATUS_NAME for folder in settings.publish_to)
+    """Return the status files among ``files``, and those in the directories that the coordinator publishes to."""
+    published = (directory / STATUS_NAME for directory in settings.publish_to)
     return [*filter(is_status_file, files), *filter(os.path.lexists, published)]
 
 
 def compare_with_published(
     settings: CoordinatorSettings, files: Sequence[Path], *, forget_earlier: bool
 ) -> UserFacingError | None:
-    """Return a refusal if the database lacks the policy or an outcome of a status file.
+    """Return an error if the database lacks the policy or an outcome of a status file.
 
     Such a file is stored in the database, where it stops every coordinator.  Each later comparison includes
     it, and removes it once the entries are back, or if the operator gives them up with ``forget_earlier``.
     """
     # The files are read first, because a running coordinator may publish newer ones at any time.
     contents = {file: _read_status_file(file) for file in find_status_files(settings, files)}
-    refusal = unverifiable = None
+    failure = unverifiable = None
     with closing(Storage(settings.database, settings.organisation)) as storage, storage.writing() as writer:
         if (head := load_head(writer)) is None:
             return _incomplete(_DESCRIPTION, "the organization's policy") if contents else None
@@ -71,12 +71,12 @@ def compare_with_published(
                 continue
             if lost := _find_lost(status, head.state, writer):
                 writer.put_paper(LACKED_STATUS, sha256(data).hexdigest(), data)
-                refusal = refusal or _incomplete(description, lost)
-        if refusal is not None:
+                failure = failure or _incomplete(description, lost)
+        if failure is not None:
             withdraw_drafted(writer)
         elif unverifiable is not None:
             raise unverifiable
-    return refusal
+    return failure
 
 
 def _read_status_file(file: Path) -> bytes:

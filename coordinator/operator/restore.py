@@ -8,7 +8,7 @@ from pathlib import Path
 
 from coordinator.log.backup import examine_backup, is_backup, restore_backup
 from coordinator.log.head import LogHead, load_head
-from coordinator.log.recovery import import_log, organisation_in
+from coordinator.log.recovery import import_log, organization_in
 from coordinator.log.rollback_detector import excuse_witness, list_awaited
 from coordinator.server.database_checks import other_log_key
 from coordinator.server.monitoring_server import fetch_health
@@ -21,7 +21,7 @@ from quorumseal.system.files import open_plain_file
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.screen import count_meter
 from quorumseal.terminal.untrusted_text import as_word
-from quorumseal.wire.transfer_files import Item, is_parcel, read_parcel
+from quorumseal.wire.transfer_files import Item, is_transfer_file, read_transfer_file
 from quorumseal.wire.transport import LogPage
 
 
@@ -44,12 +44,12 @@ class RestoreResult(Frozen):
         return self.head.state
 
 
-def find_organisation(files: Sequence[Path]) -> str:
+def find_organization(files: Sequence[Path]) -> str:
     """Return whose log the files hold, by their own word."""
-    organisation, *others = dict.fromkeys(map(_organisation_of, files))
+    organisation, *others = dict.fromkeys(map(_organization_of, files))
     if others:
         reason = f"These files have the logs of {organisation} and of {others[0]}"
-        raise UserFacingError("usage.arguments", reason, "Name only those of one organisation.")
+        raise UserFacingError("usage.arguments", reason, "Name only those of one organization.")
     if sum(map(is_backup, files)) > 1:
         raise UserFacingError("usage.arguments", "Only one backup can be restored", "Name the newest one.")
     return organisation
@@ -107,13 +107,13 @@ def check_stopped(settings: CoordinatorSettings) -> None:
         )
 
 
-def _organisation_of(file: Path) -> str:
+def _organization_of(file: Path) -> str:
     with open_plain_file(str(file)):
         pass  # says why it cannot be read
     if is_backup(file):
         return examine_backup(file, None)[0]
-    if is_parcel(str(file)):
-        return organisation_in(read_parcel(str(file)))
+    if is_transfer_file(str(file)):
+        return organization_in(read_transfer_file(str(file)))
     reason = f"{as_word(str(file))} is neither a backup nor a copy of the log"
     raise UserFacingError(
         "backup.unusable", reason, "Any member makes one:", command="quorumseal fetch --log FILE"
@@ -121,13 +121,13 @@ def _organisation_of(file: Path) -> str:
 
 
 def _count_entries(copy: Path) -> int:
-    return sum(len(item.entries) for item in read_parcel(str(copy)) if isinstance(item, LogPage))
+    return sum(len(item.entries) for item in read_transfer_file(str(copy)) if isinstance(item, LogPage))
 
 
 def _showing_progress(copy: Path, total: int) -> Iterator[Item]:
     show, done = count_meter("Checking entries"), 0
     try:
-        for item in read_parcel(str(copy)):
+        for item in read_transfer_file(str(copy)):
             yield item
             done += len(item.entries) if isinstance(item, LogPage) else 0
             show(done, total)

@@ -16,7 +16,7 @@ from coordinator.operator.log_proposals import make_log_key, propose_log
 from coordinator.operator.new_data_dir import (
     DataDirOptions,
     add_layout_options,
-    making_folder,
+    making_directory,
     open_unused_database,
     read_layout,
 )
@@ -29,7 +29,7 @@ from coordinator.operator.restore import (
     RestoreResult,
     check_stopped,
     continue_without,
-    find_organisation,
+    find_organization,
     is_stopped,
     restore,
 )
@@ -40,9 +40,9 @@ from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
     CoordinatorSettings,
     DataDirectory,
-    add_folder_option,
+    add_directory_option,
     change_setting,
-    in_folder,
+    in_directory,
     read_settings,
 )
 from coordinator.storage.engines import address_of
@@ -74,7 +74,7 @@ one in publish_to may be outdated.
 
 If a witness cannot be reached, or the log's key or its last entries are lost
 for good, --new-log proposes a new log to the root. Name every member's copy:
-what none of them has is lost. It makes the folder if there is none; the other
+what none of them has is lost. It makes the directory if there is none; the other
 options are for that case."""
 _RISK: Final = (
     "Entries that only an absent witness has are lost. If there are any, the coordinator stops "
@@ -99,24 +99,24 @@ def add_arguments(parser: ArgumentParser) -> None:
         help="continue without the published status.json; a revoked release may verify again",
     )
     add_layout_options(parser)
-    add_folder_option(parser)
+    add_directory_option(parser)
 
 
 def run(arguments: Namespace) -> int:
     files, layout = [*map(Path, arguments.files)], read_layout(arguments)
-    with in_folder(arguments.data_dir) as folder:
-        has_settings = os.path.lexists(folder.settings_file)
+    with in_directory(arguments.data_dir) as directory:
+        has_settings = os.path.lexists(directory.settings_file)
         if logs := _backups_and_copies(files):
-            organisation = find_organisation(logs)
+            organisation = find_organization(logs)
         elif has_settings and layout.database is None:
-            organisation = read_settings(folder).organisation
+            organisation = read_settings(directory).organisation
         else:
-            reason = "A new folder or database needs a backup or a copy of the log, and none was named"
-            next_step = "Name one as FILE, or name the coordinator's existing folder with --data-dir."
+            reason = "A new directory or database needs a backup or a copy of the log, and none was named"
+            next_step = "Name one as FILE, or name the coordinator's existing directory with --data-dir."
             raise UserFacingError("usage.arguments", reason, next_step)
         _require_status_file(arguments, files)
         if has_settings:
-            settings = _choose_settings(folder, layout, organisation)
+            settings = _choose_settings(directory, layout, organisation)
             if arguments.new_log:
                 begun = _begin_in_place(settings, files, no_status=arguments.no_status)
                 _report_new_log(*begun, files, as_json=arguments.json)
@@ -125,13 +125,15 @@ def run(arguments: Namespace) -> int:
                     settings, files, arguments.without, no_status=arguments.no_status, as_json=arguments.json
                 )
         elif arguments.new_log:
-            begun = _begin_in_new_folder(folder, organisation, layout, files, no_status=arguments.no_status)
+            begun = _begin_in_new_directory(
+                directory, organisation, layout, files, no_status=arguments.no_status
+            )
             _report_new_log(*begun, files, as_json=arguments.json)
         else:
             named = " ".join(map(as_word, _with_status_file(files)))
             raise UserFacingError(
                 "usage.settings",
-                f"{as_word(str(folder.path))} has no settings, and no key for the log",
+                f"{as_word(str(directory.path))} has no settings, and no key for the log",
                 "Put your copy of its settings and keys back. If those are lost for good:",
                 command=f"quorumseal coordinator restore {named} --new-log --address HOST",
             )
@@ -164,19 +166,23 @@ def _backups_and_copies(files: Sequence[Path]) -> list[Path]:
     return [file for file in files if not is_status_file(file)]
 
 
-def _choose_settings(folder: DataDirectory, layout: DataDirOptions, organisation: str) -> CoordinatorSettings:
-    settings = read_settings(folder)
+def _choose_settings(
+    directory: DataDirectory, layout: DataDirOptions, organisation: str
+) -> CoordinatorSettings:
+    settings = read_settings(directory)
     if layout.address or layout.listen or layout.publish_to or layout.passphrase_file:
-        reason = f"{as_word(str(folder.settings_file))} is there already, so only --database can be changed"
+        reason = (
+            f"{as_word(str(directory.settings_file))} is there already, so only --database can be changed"
+        )
         raise UserFacingError(
-            "usage.arguments", reason, "Edit that file, or name a new folder with --data-dir."
+            "usage.arguments", reason, "Edit that file, or name a new directory with --data-dir."
         )
     if organisation != settings.organisation:
         reason = (
             f"That file has the log of {organisation}, and this is the coordinator of {settings.organisation}"
         )
         raise UserFacingError(
-            "coordinator.other_organisation", reason, "Name another file, or another folder."
+            "coordinator.other_organization", reason, "Name another file, or another directory."
         )
     if layout.database in (None, settings.database):
         return settings
@@ -188,8 +194,8 @@ def _restore_in_place(
     settings: CoordinatorSettings, files: Sequence[Path], *, has_key: bool = True
 ) -> RestoreResult:
     restored = restore(settings, _backups_and_copies(files), has_key=has_key)
-    if settings.database != (former := read_settings(settings.folder).database):
-        change_setting(settings.folder, "database", settings.database)
+    if settings.database != (former := read_settings(settings.directory).database):
+        change_setting(settings.directory, "database", settings.database)
         abandon_database(former)
     return restored
 
@@ -202,25 +208,25 @@ def _begin_in_place(
     restored = _restore_in_place(settings, files, has_key=False)
     restored.require_state()
     with _explaining(restored, "no new log was proposed"):
-        if refusal := compare_with_published(settings, files, forget_earlier=no_status):
-            raise refusal
+        if error := compare_with_published(settings, files, forget_earlier=no_status):
+            raise error
     # The former key stays in the settings if it is there: the root may prefer to wait for the lost entries.
     kept = [each for each in settings.log_key if not settings.is_missing(each)]
-    change_setting(settings.folder, "log_key", [*kept, make_log_key(settings)])
-    settings = read_settings(settings.folder)
+    change_setting(settings.directory, "log_key", [*kept, make_log_key(settings)])
+    settings = read_settings(settings.directory)
     _propose_new_log(settings)
     return settings, restored
 
 
-def _begin_in_new_folder(
-    folder: DataDirectory,
+def _begin_in_new_directory(
+    directory: DataDirectory,
     organisation: str,
     layout: DataDirOptions,
     files: Sequence[Path],
     *,
     no_status: bool,
 ) -> tuple[CoordinatorSettings, RestoreResult]:
-    with making_folder(folder, organisation, layout) as settings:
+    with making_directory(directory, organisation, layout) as settings:
         if layout.database is not None:
             open_unused_database(settings).close()
         restored = restore(settings, _backups_and_copies(files), has_key=False)
@@ -228,8 +234,8 @@ def _begin_in_new_folder(
         try:
             if loss := compare_with_published(settings, files, forget_earlier=no_status):
                 raise loss
-        except UserFacingError as refusal:
-            refusal.lead = "No new log was proposed"
+        except UserFacingError as error:
+            error.lead = "No new log was proposed"
             raise
         _propose_new_log(settings)
     return settings, restored
@@ -243,12 +249,12 @@ def _propose_new_log(settings: CoordinatorSettings) -> None:
 
 @contextmanager
 def _explaining(restored: RestoreResult, consequence: str) -> Iterator[None]:
-    """Add to a refusal that the database was restored nevertheless."""
+    """Add to an error that the database was restored nevertheless."""
     try:
         yield
-    except UserFacingError as refusal:
-        refusal.lead = f"{_entries_text(restored)} restored, but {consequence}"
-        refusal.warnings += _former_text(restored)
+    except UserFacingError as error:
+        error.lead = f"{_entries_text(restored)} restored, but {consequence}"
+        error.warnings += _former_text(restored)
         raise
 
 
@@ -265,8 +271,8 @@ def _continue_log(
         _explaining(restored, "the coordinator cannot go on"),
         closing(Storage(settings.database, settings.organisation)) as storage,
     ):
-        if refusal := compare_with_published(settings, files, forget_earlier=no_status):
-            raise refusal
+        if error := compare_with_published(settings, files, forget_earlier=no_status):
+            raise error
         check_database(settings, storage)
         if without:
             continue_without(storage, without)
@@ -275,7 +281,7 @@ def _continue_log(
     if as_json:
         print_json({**_restored_json(settings, restored, files), "waits": bool(awaited), "awaited": awaited})
         return
-    screen, folder = Screen(sys.stdout), settings.folder
+    screen, directory = Screen(sys.stdout), settings.directory
     screen.say(Severity.FACT, f"{_entries_text(restored)} in {as_word(address_of(settings.database))}.")
     for text in _former_text(restored):
         screen.add(text)
@@ -283,14 +289,14 @@ def _continue_log(
         screen.say(Severity.WARNING, f"The coordinator no longer waits for {names_text(without)}. {_RISK}")
         _warn_if_not_compared(screen, files)
     if awaited:
-        _draw_wait(screen, folder, awaited)
+        _draw_wait(screen, directory, awaited)
     if is_stopped(settings):
-        screen.command("Start it:", folder.command("coordinator run"))
+        screen.command("Start it:", directory.command("coordinator run"))
     else:
-        screen.command("See that it goes on:", folder.command("doctor"))
+        screen.command("See that it goes on:", directory.command("doctor"))
 
 
-def _draw_wait(screen: Screen, folder: DataDirectory, awaited: Sequence[str]) -> None:
+def _draw_wait(screen: Screen, directory: DataDirectory, awaited: Sequence[str]) -> None:
     screen.say(
         Severity.WAITING, f"These witnesses have not answered: {names_text(awaited, limit=len(awaited))}."
     )
@@ -302,13 +308,13 @@ def _draw_wait(screen: Screen, folder: DataDirectory, awaited: Sequence[str]) ->
     screen.command(
         "If a witness cannot be reached, download the status.json that consumers get into this directory, "
         "stop the coordinator, and propose a new log to the root:",
-        folder.command("coordinator restore status.json --new-log"),
+        directory.command("coordinator restore status.json --new-log"),
     )
     # Naming one of several witnesses here would suggest giving up on that one.
     name = as_word(awaited[0]) if len(awaited) == 1 else "NAME"
     screen.command(
         f"If the root cannot be reached either, continue without that witness. {_RISK}",
-        folder.command(f"coordinator restore status.json --without {name}"),
+        directory.command(f"coordinator restore status.json --without {name}"),
     )
     screen.line()
 
@@ -351,7 +357,7 @@ def _report_new_log(
     draw_invitations(screen, lines.values())
     screen.command("Read the log's new key to them:", key)
     screen.line()
-    screen.command("Before they do, run it:", settings.folder.command("coordinator run"))
+    screen.command("Before they do, run it:", settings.directory.command("coordinator run"))
 
 
 def _entries_text(restored: RestoreResult) -> str:

@@ -11,9 +11,9 @@ from coordinator.operator.log_proposals import make_log_key, propose_log
 from coordinator.server.database_checks import check_database
 from coordinator.server.settings import (
     CoordinatorSettings,
-    add_folder_option,
+    add_directory_option,
     change_setting,
-    in_folder,
+    in_directory,
     read_settings,
 )
 from coordinator.storage.storage import Storage
@@ -37,12 +37,12 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
         "--key", metavar="SOURCE", help="take this Ed25519 key: a file, or ssh-agent:SHA256:…"
     )
-    add_folder_option(parser)
+    add_directory_option(parser)
 
 
 def run(arguments: Namespace) -> int:
-    with in_folder(arguments.data_dir) as folder:
-        settings = read_settings(folder)
+    with in_directory(arguments.data_dir) as directory:
+        settings = read_settings(directory)
         with closing(Storage(settings.database, settings.organisation)) as storage:
             state, keys = check_database(settings, storage), settings.public_log_keys()
             if state is None or state.policy.log.key not in keys:
@@ -68,7 +68,7 @@ def _propose(
         raise UserFacingError("usage.arguments", "The policy lists that key already", "Name another one.")
     # The settings first: the root must never sign for a key that the coordinator cannot find.
     change_setting(
-        settings.folder, "log_key", [*(each for each in settings.log_key if each != source), source]
+        settings.directory, "log_key", [*(each for each in settings.log_key if each != source), source]
     )
     propose_log(storage, key, origin=state.policy.log.origin)
     if as_json:
@@ -79,12 +79,12 @@ def _propose(
     screen.facts([("read to them", fingerprint(key)), ("keep a copy", as_word(settings.source_of(source)))])
     screen.add("Each standby needs that key, and the new log_key in its settings, before they sign.")
     screen.command("They run:", "quorumseal policy sign")
-    screen.command("Then, here:", settings.folder.command("coordinator rotate-key"))
+    screen.command("Then, here:", settings.directory.command("coordinator rotate-key"))
 
 
 def _retire(settings: CoordinatorSettings, *, as_json: bool) -> None:
     *former, present = settings.log_key
-    change_setting(settings.folder, "log_key", present)
+    change_setting(settings.directory, "log_key", present)
     retired = [settings.source_of(each) for each in former]
     if as_json:
         print_json({"done": True, "key": settings.source_of(present), "retired": retired})
@@ -92,4 +92,6 @@ def _retire(settings: CoordinatorSettings, *, as_json: bool) -> None:
     screen = Screen(sys.stdout)
     screen.say(Severity.FACT, "The new key signs the log, and the settings name it alone.")
     screen.facts(("destroy", as_word(each)) for each in retired)
-    screen.command("Make a backup that has the change:", settings.folder.command("coordinator backup FILE"))
+    screen.command(
+        "Make a backup that has the change:", settings.directory.command("coordinator backup FILE")
+    )

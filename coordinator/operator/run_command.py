@@ -11,7 +11,7 @@ from argparse import ArgumentParser, Namespace
 from typing import TYPE_CHECKING, Final
 
 from coordinator.process.logging_setup import configure_logging
-from coordinator.server.settings import CoordinatorSettings, add_folder_option, in_folder, read_settings
+from coordinator.server.settings import CoordinatorSettings, add_directory_option, in_directory, read_settings
 from coordinator.server.systemd import notify_systemd
 from quorumseal.errors import ExitCode, QuorumsealError
 from quorumseal.record.severity import Severity
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from coordinator.server.coordinator import Coordinator
 
 ABOUT: Final = """\
-Serve the organisation until SIGTERM or Ctrl-C, which let calls finish.
+Serve the organization until SIGTERM or Ctrl-C, which let calls finish.
 
 Of several coordinators on one PostgreSQL database one serves, and the others
 stand by. The running log goes to standard error.
@@ -33,12 +33,12 @@ _log = logging.getLogger(__name__)
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    add_folder_option(parser)
+    add_directory_option(parser)
 
 
 def run(arguments: Namespace) -> int:
-    with in_folder(arguments.data_dir) as folder:
-        return _serve(read_settings(folder), as_json=arguments.json)
+    with in_directory(arguments.data_dir) as directory:
+        return _serve(read_settings(directory), as_json=arguments.json)
 
 
 def _serve(settings: CoordinatorSettings, *, as_json: bool) -> int:

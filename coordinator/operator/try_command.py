@@ -28,8 +28,8 @@ Release a file of yours as a team of three would. You play alice, who asks, and
 bob and carol, who approve. Without a terminal, or with --yes, the demo plays
 all three. It ends by verifying the file. Nothing leaves this machine.
 
-You hold every key, so it is a drill, which verify refuses unless you allow it.
-The keys are deleted at the end; the bundle stays in a temporary folder."""
+You hold every key, so it is a demo, which verify refuses unless you allow it.
+The keys are deleted at the end; the bundle stays in a temporary directory."""
 
 _ROLES: Final = {"alice": "engineering", "bob": "security", "carol": "release"}
 _OPERATOR: Final = "operator"
@@ -46,7 +46,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 def run(arguments: Namespace) -> int:
     if arguments.file is not None:
         with reading(arguments.file):
-            os.stat(arguments.file)  # noqa: PTH116 - pathlib takes "" for the present folder
+            os.stat(arguments.file)  # noqa: PTH116 - pathlib takes "" for the present directory
     for closed in (signal.SIGHUP, signal.SIGTERM):
         signal.signal(closed, _interrupt)
     stream = sys.stderr if arguments.json else sys.stdout
@@ -56,16 +56,16 @@ def run(arguments: Namespace) -> int:
             file.write_text("hello\n")
         product, version = name_release(file.name)
         with tempfile.TemporaryDirectory(dir=kept) as machines, ExitStack() as processes:
-            drill = _Drill(Path(machines), processes, stream, is_played=can_ask() and not arguments.yes)
-            drill.found(product)
-            drill.release(f"{product}@{version}", file, kept)
+            demo = _Demo(Path(machines), processes, stream, is_played=can_ask() and not arguments.yes)
+            demo.found(product)
+            demo.release(f"{product}@{version}", file, kept)
             (bundle,) = kept.glob("*.quorumseal.json")
             trust = kept / "trust.json"
-            words = ["verify", str(file), "--bundle", str(bundle), "--trust", str(trust), "--allow-drill"]
-            drill.verify(file, words)
+            words = ["verify", str(file), "--bundle", str(bundle), "--trust", str(trust), "--allow-demo"]
+            demo.verify(file, words)
     verify = f"quorumseal {' '.join(map(as_word, words))}"
     if arguments.json:
-        print_json({"done": True, "folder": str(kept), "bundle": str(bundle), "verify": verify})
+        print_json({"done": True, "directory": str(kept), "bundle": str(bundle), "verify": verify})
     else:
         _draw_end(Screen(stream), f"{product} {version}", verify)
     return ExitCode.DONE
@@ -78,8 +78,8 @@ def name_release(file_name: str) -> tuple[str, str]:
     return re.sub(r"[^a-z0-9]+", "-", stem)[:32].strip("-") or "widget", version[1] if version else "1.0"
 
 
-class _Drill:
-    """An operator and three people, each with a folder of their own."""
+class _Demo:
+    """An operator and three people, each with a directory of their own."""
 
     def __init__(self, machines: Path, processes: ExitStack, stream: TextIO, *, is_played: bool) -> None:
         self._machines, self._processes = machines, processes
@@ -93,7 +93,7 @@ class _Drill:
             "The operator sets up a coordinator, and runs it", "coordinator init acme …", "coordinator run"
         )
         self._finish(
-            _OPERATOR, self._start(_OPERATOR, [*init, "--listen", "127.0.0.1:0", "--drill", "--json"])
+            _OPERATOR, self._start(_OPERATOR, [*init, "--listen", "127.0.0.1:0", "--demo", "--json"])
         )
         invitations: Mapping[str, str] = json.loads(self._said(_OPERATOR))["invitations"]
         server = self._start(_OPERATOR, ["coordinator", "run"], stdout=subprocess.PIPE)
@@ -143,11 +143,11 @@ class _Drill:
     def _start(
         self, name: str, words: Sequence[str], *, stdout: int | None = None, at_terminal: bool = False
     ) -> subprocess.Popen[bytes]:
-        folder = str(self._machines / name)
+        directory = str(self._machines / name)
         with self._output(name).open("wb") as output, _interrupts_deferred():
             process = subprocess.Popen(  # noqa: S603 - our own program
                 [sys.executable, "-P", "-m", "quorumseal", *words],
-                env={**os.environ, "QUORUMSEAL_HOME": folder, "QUORUMSEAL_DATA_DIR": folder},
+                env={**os.environ, "QUORUMSEAL_HOME": directory, "QUORUMSEAL_DATA_DIR": directory},
                 stdin=None if at_terminal else subprocess.DEVNULL,
                 stdout=sys.stderr if at_terminal else stdout or output,
                 stderr=None if at_terminal else output,
@@ -167,7 +167,7 @@ class _Drill:
 
     def _fail(self, name: str) -> NoReturn:
         sys.stderr.write(self._said(name))  # our own screens, which are safe to show
-        raise UserFacingError("drill.failed", f"The command of {name} failed", "What it said stands above.")
+        raise UserFacingError("demo.failed", f"The command of {name} failed", "What it said stands above.")
 
 
 def _end(process: subprocess.Popen[bytes]) -> None:
@@ -213,7 +213,7 @@ def _keeping_only_on_success() -> Iterator[Path]:
 
 def _draw_end(screen: Screen, release: str, verify: str) -> None:
     screen.line()
-    screen.say(Severity.PROVED, f"{release} is released, as a drill: alice, bob and carol approved it")
+    screen.say(Severity.PROVED, f"{release} is released, as a demo: alice, bob and carol approved it")
     screen.add("The coordinator has stopped, and all keys are deleted.")
     if shutil.which("quorumseal") is None:
         programs = as_word(str(Path(sys.executable).parent))

@@ -32,7 +32,7 @@ class Limits(Frozen):
     call_seconds: float = 180
     """From a call's first byte to the last of its answer."""
     stranger_seconds: float = 1
-    """How long a stranger waits for a refusal: by then the coordinator knows of a new invitation."""
+    """How long a stranger waits for an error: by then the coordinator knows of a new invitation."""
     idle_seconds: int = 30
     """How long a connection may stay open without a call."""
     drain_seconds: float = 5

@@ -108,8 +108,8 @@ class ReloadingTls:
                 try:
                     self.current = read_tls(*self._files)
                     _log.info("The certificate was read again")
-                except QuorumsealError as refusal:
-                    _log.warning("The former certificate stays in use: %s", refusal)
+                except QuorumsealError as error:
+                    _log.warning("The former certificate stays in use: %s", error)
             return self.current.certificate, self.current.key
 
 

@@ -60,9 +60,9 @@ class BatchQueue(Generic[_Item, _Answer]):
         else:
             future.set_result(outcome)
 
-    def refuse_all(self, refusal: Exception) -> None:
+    def refuse_all(self, error: Exception) -> None:
         for _ in self.wait(0):
-            self.answer_oldest(refusal)
+            self.answer_oldest(error)
 
     def close(self) -> None:
         with self._changed:
@@ -79,7 +79,7 @@ def shutting_down() -> UserFacingError:
 class Worker:
     """Calls ``work`` until closed; ``work`` returns for how many seconds there is nothing to do.
 
-    After a refusal it tries again soon.  After an unforeseen error it waits longer, and news does not wake
+    After an error it tries again soon.  After an unforeseen error it waits longer, and news does not wake
     it.
     """
 
@@ -122,8 +122,8 @@ class Worker:
                 return
             try:
                 pause = self._work()
-            except QuorumsealError as refusal:
-                _log.warning("%s waits: %s", self.name, refusal, extra=log_fields(reason=refusal))
+            except QuorumsealError as error:
+                _log.warning("%s waits: %s", self.name, error, extra=log_fields(reason=error))
                 self._news.wait(_PAUSE_SECONDS)
             except Exception:
                 _log.exception("unforeseen error in %s, which goes on after a moment", self.name)

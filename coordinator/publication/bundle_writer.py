@@ -37,11 +37,11 @@ _REST_FACTOR: Final = 4
 class BundleWriter:
     """Answers callers, and has a thread for each place: one that hangs stops no other."""
 
-    def __init__(self, writer: Writer, folders: Sequence[Path]) -> None:
+    def __init__(self, writer: Writer, directories: Sequence[Path]) -> None:
         self._writer = writer
         self._statuses, self.shelf = StatusSigner(writer), AddOnStore(writer)
         self._deliveries = [
-            DirectorySync(writer, self._statuses, PublishDirectory(path.absolute())) for path in folders
+            DirectorySync(writer, self._statuses, PublishDirectory(path.absolute())) for path in directories
         ]
 
     def start(self) -> None:
@@ -97,15 +97,15 @@ class BundleWriter:
 
 
 class DirectorySync:
-    """Keeps one folder up to date.
+    """Keeps one directory up to date.
 
-    The folder itself has the bookmark that says how far it is.  So one that is new, emptied, or on a
+    The directory itself has the bookmark that says how far it is.  So one that is new, emptied, or on a
     standby's own disk is filled from the beginning.
     """
 
-    def __init__(self, writer: Writer, statuses: StatusSigner, folder: PublishDirectory) -> None:
-        self._writer, self._statuses, self._folder = writer, statuses, folder
-        self.worker = Worker(f"publisher to {folder.path}", self._work)
+    def __init__(self, writer: Writer, statuses: StatusSigner, directory: PublishDirectory) -> None:
+        self._writer, self._statuses, self._directory = writer, statuses, directory
+        self.worker = Worker(f"publisher to {directory.path}", self._work)
         self.obstacle: UserFacingError | None = None
         self._state: LogState | None = None
         self._reached = 0
@@ -126,16 +126,16 @@ class DirectorySync:
                 lambda: self._reached >= head.state.size or self.obstacle, until - time.monotonic()
             )
         with suppress(UserFacingError):
-            if self._reached >= head.state.size and (not name or self._folder.has(name, bundle)):
-                return str(self._folder.path / (name or STATUS_NAME))
+            if self._reached >= head.state.size and (not name or self._directory.has(name, bundle)):
+                return str(self._directory.path / (name or STATUS_NAME))
         return None
 
     def bring_beside(self, release: str) -> None:
-        """Make the add-ons' folders of a release what the database has."""
+        """Make the add-ons' directories of a release what the database has."""
         with self._writing_beside:
             with self._writer.storage.reading() as transaction:
                 files = files_beside(transaction, release)
-            write_beside(str(self._folder.path), release, files.items())
+            write_beside(str(self._directory.path), release, files.items())
 
     def _work(self) -> float:
         if not self._writer.is_serving:
@@ -146,8 +146,8 @@ class DirectorySync:
         began = time.thread_time()
         try:
             reached, obstacle = self._deliver(), None
-        except UserFacingError as refusal:
-            reached, obstacle = self._reached, refusal
+        except UserFacingError as error:
+            reached, obstacle = self._reached, error
         is_new = obstacle is not None and self.obstacle is None
         with self._moved:
             self._reached, self.obstacle = reached, obstacle
@@ -162,8 +162,8 @@ class DirectorySync:
         if head is None:
             return 0
         # The status first: beside an older one, verifiers would refuse a new bundle.
-        if status is not None and not self._folder.has(STATUS_NAME, status):
-            self._folder.replace(STATUS_NAME, status)
+        if status is not None and not self._directory.has(STATUS_NAME, status):
+            self._directory.replace(STATUS_NAME, status)
         position = self._read_bookmark(head.state.size)
         while position < head.state.size and not self.worker.is_stopping:
             end = min(head.state.size, position + _ENTRIES_PER_READ)
@@ -173,17 +173,17 @@ class DirectorySync:
                 bundles = [(bundle_name(case), write_bundle(case, transaction)) for case in cases]
                 bookmark = _bookmark_at(transaction, end)
             for name, bundle in bundles:
-                self._folder.add(name, bundle)
+                self._directory.add(name, bundle)
             for case in cases:
                 self.bring_beside(case.release)
             if bundles or end < head.state.size:
-                self._folder.replace(_BOOKMARK_NAME, bookmark)
+                self._directory.replace(_BOOKMARK_NAME, bookmark)
             position = end
         return position
 
     def _read_bookmark(self, size: int) -> int:
         """It names the entry before it, so one of another history counts for nothing."""
-        found = self._folder.find(_BOOKMARK_NAME, 200) or b""
+        found = self._directory.find(_BOOKMARK_NAME, 200) or b""
         number = found.partition(b" ")[0]
         position = int(number) if number.isdigit() else 0
         if not 0 < position <= size:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A folder of published files.  Each is written whole and durably."""
+"""A directory of published files.  Each is written whole and durably."""
 
 import os
 import secrets
@@ -27,23 +27,23 @@ class PublishDirectory(Frozen, kw_only=False):
 
     def find(self, name: str, max_bytes: int) -> bytes | None:
         """Return at most one byte too many, enough to see a difference; None where there is no plain file."""
-        with self._working(name) as folder:
-            return _read(folder, name, max_bytes)
+        with self._working(name) as directory:
+            return _read(directory, name, max_bytes)
 
     def add(self, name: str, data: bytes) -> None:
         """Write a file.  One that had its name, such as an earlier approval, stays under another."""
-        with self._working(name) as folder:
-            found = _read(folder, name, len(data))
+        with self._working(name) as directory:
+            found = _read(directory, name, len(data))
             if found is not None and found != data:
                 aside = f"replaced-{sha256(found).hexdigest()[:16]}"
                 with suppress(FileExistsError):
-                    os.link(name, aside, src_dir_fd=folder, dst_dir_fd=folder, follow_symlinks=False)
+                    os.link(name, aside, src_dir_fd=directory, dst_dir_fd=directory, follow_symlinks=False)
             if found != data:
-                _write(folder, name, data)
+                _write(directory, name, data)
 
     def replace(self, name: str, data: bytes) -> None:
-        with self._working(name) as folder:
-            _write(folder, name, data)
+        with self._working(name) as directory:
+            _write(directory, name, data)
 
     @contextmanager
     def _working(self, name: str) -> Iterator[int]:
@@ -51,41 +51,41 @@ class PublishDirectory(Frozen, kw_only=False):
             raise ValueError(f"{name!r} is no plain file name")
         try:
             self.path.mkdir(parents=True, exist_ok=True)
-            folder = os.open(self.path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
+            directory = os.open(self.path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
             try:
-                yield folder
+                yield directory
             finally:
-                os.close(folder)
+                os.close(directory)
         except OSError as error:
             raise UserFacingError(
-                "publication.folder",
+                "publication.directory",
                 f"{name} cannot be published in {self.path}: {error.strerror}",
-                "See that the folder has room, and that the coordinator may write there.",
+                "See that the directory has room, and that the coordinator may write there.",
             ) from None
 
 
-def _write(folder: int, name: str, data: bytes) -> None:
+def _write(directory: int, name: str, data: bytes) -> None:
     draft = f".{secrets.token_hex(16)}.draft"  # a name made from the file's own may be too long
-    file = os.open(draft, _NEW, 0o644, dir_fd=folder)
+    file = os.open(draft, _NEW, 0o644, dir_fd=directory)
     try:
         with os.fdopen(file, "wb") as stream:
             os.fchmod(file, 0o644)  # a service's umask keeps its files secret, and this is for all to read
             stream.write(data)
             stream.flush()
             os.fsync(file)
-        os.replace(draft, name, src_dir_fd=folder, dst_dir_fd=folder)
+        os.replace(draft, name, src_dir_fd=directory, dst_dir_fd=directory)
     finally:
         with suppress(FileNotFoundError):
-            os.unlink(draft, dir_fd=folder)
-    os.fsync(folder)
+            os.unlink(draft, dir_fd=directory)
+    os.fsync(directory)
 
 
-def _read(folder: int, name: str, max_bytes: int) -> bytes | None:
+def _read(directory: int, name: str, max_bytes: int) -> bytes | None:
     try:
-        found = os.stat(name, dir_fd=folder, follow_symlinks=False)
+        found = os.stat(name, dir_fd=directory, follow_symlinks=False)
     except FileNotFoundError:
         return None
     if not stat.S_ISREG(found.st_mode):
         return None
-    with os.fdopen(os.open(name, _READ, dir_fd=folder), "rb") as stream:
+    with os.fdopen(os.open(name, _READ, dir_fd=directory), "rb") as stream:
         return stream.read(min(found.st_size, max_bytes) + 1)

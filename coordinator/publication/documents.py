@@ -46,8 +46,8 @@ class StatusSigner:
             if head is None:
                 return None, None
             # A fresh date on a log that was set back would hide the revocations that it has lost.
-            if refusal := self._writer.find_reason_not_to_sign():
-                raise refusal
+            if error := self._writer.find_reason_not_to_sign():
+                raise error
             at, state = self._date_for(head), head.state
             news = state.policy.digest, state.ledger.head, state.witnessing.proving
             if self._signed is not None:

@@ -13,7 +13,7 @@ from coordinator.grpc_api.statements import take_statement
 from coordinator.log.head import LogHead, load_head
 from coordinator.membership.enrollments import check_usable
 from coordinator.membership.members import MemberDirectory
-from coordinator.membership.membership import take_enrolment
+from coordinator.membership.membership import take_enrollment
 from coordinator.membership.store import load_papers
 from coordinator.process.limits import Limits
 from coordinator.publication.bundle_writer import BundleWriter
@@ -84,11 +84,11 @@ class CoordinatorHost:
             papers, head = load_papers(transaction), self._writer.head
         invitation = papers.vouchers.get(key_id)
         if invitation is None or invitation.page is None:
-            raise QuorumsealError("enrolment.voucher")
+            raise QuorumsealError("enrollment.voucher")
         check_usable(invitation, MemberDirectory(papers, None if head is None else head.state), at=self.now())
 
-    def enrol(self, envelope: Envelope) -> None:
-        self._writer.run(partial(take_enrolment, envelope, self._writer.storage.organisation)).result()
+    def enroll(self, envelope: Envelope) -> None:
+        self._writer.run(partial(take_enrollment, envelope, self._writer.storage.organisation)).result()
 
     def entries(self, start: int, *, wait_seconds: float) -> Sequence[StoredEntry]:
         with self._grown:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Until the founders have signed, ``policy.toml`` in the folder says what they are offered."""
+"""Until the founders have signed, ``policy.toml`` in the directory says what they are offered."""
 
 from coordinator.membership.operations import store_founding
 from coordinator.server.settings import POLICY_FILE, CoordinatorSettings
@@ -26,7 +26,7 @@ def read_policy_file(path: str) -> str:
 
 def offer_founding(transaction: Transaction, settings: CoordinatorSettings) -> tuple[str, ...]:
     """Store the file as it is now, and return the founders.  The log must be empty."""
-    path = str(settings.folder.path / POLICY_FILE)
+    path = str(settings.directory.path / POLICY_FILE)
     policy_file = read_policy_file(path)
     organisation, founders = read_founders(policy_file)
     if organisation != settings.organisation:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Whether a database is the one that a folder's coordinator may go on with."""
+"""Whether a database is the one that a directory's coordinator may go on with."""
 
 from datetime import UTC, datetime
 
@@ -28,7 +28,7 @@ def check_database(settings: CoordinatorSettings, storage: Storage) -> LogState 
 
 
 def _awaits_new_log(settings: CoordinatorSettings, transaction: Transaction, state: LogState) -> bool:
-    """Whether the root is asked to start a new log with this folder's key."""
+    """Whether the root is asked to start a new log with this directory's key."""
     own, pending = settings.public_log_keys(), read_pending(transaction, state, at=datetime.now(UTC))
     logs = (each.policy.log for each in pending.proposals)
     return any(log.origin != state.policy.log.origin and log.key in own for log in logs)
@@ -37,7 +37,7 @@ def _awaits_new_log(settings: CoordinatorSettings, transaction: Transaction, sta
 def other_log_key(settings: CoordinatorSettings) -> UserFacingError:
     return UserFacingError(
         "coordinator.log_key",
-        f"This folder lacks the key of that log: it is another {settings.organisation}'s, or has another key",
+        f"This directory lacks the key of that log: it is another {settings.organisation}'s, or has another key",
         "Check database and log_key in the settings. If the key is lost for good:",
         command="quorumseal coordinator restore FILE status.json --new-log",
     )

@@ -55,7 +55,7 @@ def _gauges(now: MetricsSnapshot) -> Iterator[tuple[str, str, float]]:
     if (state := now.state) is None or not now.health.is_serving:
         return
     yield "policy_expiry_timestamp_seconds", "when releases stop", state.policy.expires.timestamp()
-    yield "log_entries", "of all logs of the organisation; there are never fewer", state.size
+    yield "log_entries", "of all logs of the organization; there are never fewer", state.size
     yield "open_requests", "that are not yet decided", len(state.open)
     actions = [each.request.action for each in state.open.values()]
     yield "open_break_glass", "that can still be vetoed", actions.count(Action.BREAK_GLASS)

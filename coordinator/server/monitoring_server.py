@@ -2,7 +2,7 @@
 """Plain HTTP for whoever watches a coordinator: ``/metrics`` for Prometheus, ``/health`` for ``doctor``.
 
 It takes every caller.  Without the setting ``metrics`` it listens on a free port of this machine alone, and
-notes that in the folder.
+notes that in the directory.
 """
 
 import json
@@ -95,9 +95,9 @@ class MonitoringServer:
         ).start()
         if port_of(listen) == 0:
             try:
-                replace_file(str(settings.folder.path / _ADDRESS_FILE), self.address.encode())
-            except QuorumsealError as refusal:
-                _log.warning("doctor will not find this coordinator unless metrics is set: %s", refusal)
+                replace_file(str(settings.directory.path / _ADDRESS_FILE), self.address.encode())
+            except QuorumsealError as failure:
+                _log.warning("doctor will not find this coordinator unless metrics is set: %s", failure)
 
     def close(self) -> None:
         self._listener.shutdown()
@@ -105,11 +105,11 @@ class MonitoringServer:
 
 
 def fetch_health(settings: CoordinatorSettings) -> Health | None:
-    """Return None if this folder's coordinator does not run; raise ``TimeoutError`` if it hangs."""
+    """Return None if this directory's coordinator does not run; raise ``TimeoutError`` if it hangs."""
     try:
         address = settings.metrics
         if address is None or port_of(address) == 0:
-            address = read_bytes(str(settings.folder.path / _ADDRESS_FILE), 256).decode()
+            address = read_bytes(str(settings.directory.path / _ADDRESS_FILE), 256).decode()
         if not is_address(address):
             return None
         host = LOOPBACK_BY_WILDCARD.get(host_of(address), host_of(address))

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A coordinator's folder, and ``coordinator.toml`` in it.  The operator's manual explains each setting."""
+"""A coordinator's directory, and ``coordinator.toml`` in it.  The operator's manual explains each setting."""
 
 import json
 import os
@@ -23,7 +23,7 @@ from quorumseal.system.files import replace_file
 from quorumseal.system.settings import reading_settings
 from quorumseal.terminal.untrusted_text import as_word
 
-DEFAULT_FOLDER: Final = "quorumseal-coordinator"
+DEFAULT_DIRECTORY: Final = "quorumseal-coordinator"
 SETTINGS_FILE: Final = "coordinator.toml"
 POLICY_FILE: Final = "policy.toml"
 """What the founders will sign.  Once they have, nothing reads it."""
@@ -38,42 +38,44 @@ class DataDirectory(Frozen):
 
     @classmethod
     def usual(cls) -> "DataDirectory":
-        return cls(path=Path(os.environ.get("QUORUMSEAL_DATA_DIR") or DEFAULT_FOLDER), is_named=False)
+        return cls(path=Path(os.environ.get("QUORUMSEAL_DATA_DIR") or DEFAULT_DIRECTORY), is_named=False)
 
     @property
     def settings_file(self) -> Path:
         return self.path / SETTINGS_FILE
 
     def command(self, words: str) -> str:
-        """Return a command about this folder, ready to be pasted."""
+        """Return a command about this directory, ready to be pasted."""
         return f"quorumseal {words}" + (f" --data-dir {as_word(str(self.path))}" if self.is_named else "")
 
-    def complete(self, refusal: UserFacingError) -> UserFacingError:
-        """Name this folder in a refusal's command: the parts that refuse do not know it."""
-        if refusal.command.startswith("quorumseal coordinator ") and "--data-dir" not in refusal.command:
-            refusal.command = self.command(refusal.command.removeprefix("quorumseal "))
-        return refusal
+    def complete(self, error: UserFacingError) -> UserFacingError:
+        """Name this directory in an error's command: the parts that refuse do not know it."""
+        if error.command.startswith("quorumseal coordinator ") and "--data-dir" not in error.command:
+            error.command = self.command(error.command.removeprefix("quorumseal "))
+        return error
 
 
 @contextmanager
-def in_folder(option: str | None) -> Iterator[DataDirectory]:
-    """Yield the folder that a command works in."""
-    folder = DataDirectory(path=Path(option)) if option else DataDirectory.usual()
+def in_directory(option: str | None) -> Iterator[DataDirectory]:
+    """Yield the directory that a command works in."""
+    directory = DataDirectory(path=Path(option)) if option else DataDirectory.usual()
     try:
-        yield folder
-    except UserFacingError as refusal:
-        folder.complete(refusal)
+        yield directory
+    except UserFacingError as error:
+        directory.complete(error)
         raise
 
 
-def add_folder_option(parser: ArgumentParser) -> None:
-    parser.add_argument("--data-dir", metavar="DIR", help=f"default: $QUORUMSEAL_DATA_DIR, or ./{DEFAULT_FOLDER}")
+def add_directory_option(parser: ArgumentParser) -> None:
+    parser.add_argument(
+        "--data-dir", metavar="DIR", help=f"default: $QUORUMSEAL_DATA_DIR, or ./{DEFAULT_DIRECTORY}"
+    )
 
 
 class CoordinatorSettings(Frozen):
-    """What a coordinator needs before it starts.  In the file, paths begin in its folder."""
+    """What a coordinator needs before it starts.  In the file, paths begin in its directory."""
 
-    folder: DataDirectory
+    directory: DataDirectory
     organisation: str
     listen: str
     address: str
@@ -91,7 +93,7 @@ class CoordinatorSettings(Frozen):
     max_calls: int | None
 
     def source_of(self, log_key: str) -> str:
-        return resolve_source(log_key, self.folder.path)
+        return resolve_source(log_key, self.directory.path)
 
     def is_missing(self, log_key: str) -> bool:
         source = self.source_of(log_key)
@@ -118,20 +120,20 @@ class CoordinatorSettings(Frozen):
         return [Key.of(read_public_key(self._require_source(each))) for each in self.log_key]
 
 
-def read_settings(folder: DataDirectory) -> CoordinatorSettings:
-    if not os.path.lexists(folder.settings_file) and (
-        os.access(folder.path, os.X_OK) or not os.path.lexists(folder.path)
+def read_settings(directory: DataDirectory) -> CoordinatorSettings:
+    if not os.path.lexists(directory.settings_file) and (
+        os.access(directory.path, os.X_OK) or not os.path.lexists(directory.path)
     ):
-        reason = f"There is no coordinator in {as_word(str(folder.path))}"
-        next_step = "Name its folder with --data-dir, or set one up: quorumseal coordinator init --help"
+        reason = f"There is no coordinator in {as_word(str(directory.path))}"
+        next_step = "Name its directory with --data-dir, or set one up: quorumseal coordinator init --help"
         raise UserFacingError("usage.settings", reason, next_step)
-    with reading_settings(folder.settings_file) as fields:
-        return _read(fields, folder)
+    with reading_settings(directory.settings_file) as fields:
+        return _read(fields, directory)
 
 
-def _read(fields: FieldReader, folder: DataDirectory) -> CoordinatorSettings:
+def _read(fields: FieldReader, directory: DataDirectory) -> CoordinatorSettings:
     def path(name: str) -> Path:
-        return folder.path.absolute() / fields.text(name)
+        return directory.path.absolute() / fields.text(name)
 
     if not are_reachable(fields.text("address")):
         raise fields.invalid_field("address", "HOST:PORT, or several with commas between them")
@@ -139,17 +141,17 @@ def _read(fields: FieldReader, folder: DataDirectory) -> CoordinatorSettings:
         raise fields.invalid_field("log_key", "a key")
     published = _texts(fields, "publish_to") if "publish_to" in fields else ()
     return CoordinatorSettings(
-        folder=folder,
+        directory=directory,
         organisation=check_name(fields.text("organization")),
         listen=_address(fields, "listen"),
         address=fields.text("address"),
-        database=locate_database(fields.text("database"), folder.path),
+        database=locate_database(fields.text("database"), directory.path),
         log_key=_texts(fields, "log_key"),
         passphrase_file=path("passphrase_file") if "passphrase_file" in fields else None,
         high_water_mark=path("high_water_mark"),
         tls_certificate=path("tls_certificate"),
         tls_key=path("tls_key"),
-        publish_to=tuple(folder.path.absolute() / each for each in published),
+        publish_to=tuple(directory.path.absolute() / each for each in published),
         metrics=_address(fields, "metrics") if "metrics" in fields else None,
         log_format=fields.choice("log_format", LoggingFormat)
         if "log_format" in fields
@@ -178,13 +180,13 @@ def setting_line(name: str, value: str | list[str]) -> str:
     return f"{name} = {json.dumps(value, ensure_ascii=False)}"
 
 
-def change_setting(folder: DataDirectory, name: str, value: str | list[str]) -> None:
+def change_setting(directory: DataDirectory, name: str, value: str | list[str]) -> None:
     """Replace one setting; comments and all others stay as the operator wrote them."""
     written = rf"""(?m)^[ \t]*{name}[ \t]*=[ \t]*(\[[^]]*\]|"(\\.|[^"\\\n])+"|'[^'\n]+')"""
     text, found = re.subn(
-        written, lambda _: setting_line(name, value), folder.settings_file.read_text(), count=1
+        written, lambda _: setting_line(name, value), directory.settings_file.read_text(), count=1
     )
     if not found:
-        reason = f"{as_word(str(folder.settings_file))} has {name} in a form that cannot be changed"
+        reason = f"{as_word(str(directory.settings_file))} has {name} in a form that cannot be changed"
         raise UserFacingError("usage.settings", reason, f"Write there: {setting_line(name, value)}")
-    replace_file(str(folder.settings_file), text.encode())
+    replace_file(str(directory.settings_file), text.encode())

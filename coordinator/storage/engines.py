@@ -102,7 +102,7 @@ class Engines:
 
     @contextmanager
     def translating_errors(self) -> Iterator[None]:
-        """Raise refusals that other packages know, instead of the database's own errors."""
+        """Raise errors that other packages know, instead of the database's own errors."""
         try:
             yield
         except SQLAlchemyError as error:
@@ -165,5 +165,5 @@ def _create_file(file: Path) -> None:
         os.close(open_own_file(file))
     except OSError as error:
         raise CannotWriteError(
-            f"{file}: {error.strerror}", "Check that you may write in its folder."
+            f"{file}: {error.strerror}", "Check that you may write in its directory."
         ) from None

@@ -13,8 +13,8 @@ def open_own_file(path: Path) -> int:
         return os.open(path, os.O_RDWR | os.O_CLOEXEC)
     try:
         if os.geteuid() == 0:  # a service runs as a user of its own, and has to write what root has made
-            folder = path.parent.stat()
-            os.fchown(descriptor, folder.st_uid, folder.st_gid)
+            directory = path.parent.stat()
+            os.fchown(descriptor, directory.st_uid, directory.st_gid)
         sync_to_disk(path.parent)
     except OSError:
         os.close(descriptor)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from sqlalchemy import BigInteger, Column, Connection, Integer, LargeBinary, MetaData, Table, select, update
 
-from coordinator.storage.tables import VERSION, find_organisation, identity, metadata
+from coordinator.storage.tables import VERSION, find_organization, identity, metadata
 
 if TYPE_CHECKING:
     from alembic.operations import Operations
@@ -57,4 +57,4 @@ def migrate(connection: Connection) -> None:
     for version in range(connection.execute(select(identity.c.version)).scalar_one(), VERSION):
         _MIGRATIONS[version](operations)
     connection.execute(update(identity).values(version=VERSION))
-    find_organisation(connection, None)  # refuses what is not whole
+    find_organization(connection, None)  # refuses what is not whole

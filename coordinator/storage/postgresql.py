@@ -60,7 +60,7 @@ class PostgresConnections:
         @event.listens_for(engine, "connect")
         def on_connect(connection: Any, _: object) -> None:
             self._open.add(connection)
-            with closed_on_refusal(connection), connection.cursor() as cursor:
+            with closed_on_error(connection), connection.cursor() as cursor:
                 _require_durable(cursor)
                 connection.rollback()
 
@@ -91,7 +91,7 @@ def _require_durable(cursor: Any) -> None:
 
 
 @contextmanager
-def closed_on_refusal(connection: Any) -> Iterator[None]:
+def closed_on_error(connection: Any) -> Iterator[None]:
     try:
         yield
     except BaseException:

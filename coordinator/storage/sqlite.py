@@ -11,7 +11,7 @@ from typing import Final
 from sqlalchemy import URL, Connection, Engine, create_engine, event
 
 from coordinator.storage.files import open_own_file
-from coordinator.storage.postgresql import closed_on_refusal
+from coordinator.storage.postgresql import closed_on_error
 from quorumseal.errors import UserFacingError
 
 BUSY_MILLISECONDS: Final = 10_000
@@ -32,7 +32,7 @@ def sqlite_engine(url: URL, *, connections: int, query_only: bool) -> Engine:
     @event.listens_for(engine, "connect")
     def on_connect(connection: sqlite3.Connection, _: object) -> None:
         connection.isolation_level = None  # transactions begin where this module says
-        with closed_on_refusal(connection):
+        with closed_on_error(connection):
             _set_pragmas(connection)
         if query_only:
             connection.execute("PRAGMA query_only = ON")
@@ -54,7 +54,7 @@ def lock_file(database: Path) -> int:
         descriptor = open_own_file(real.with_name(f"{real.name}.lock"))
     except OSError as error:
         reason = f"nothing can be written to {real.parent}: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Check that you may write in that folder.") from None
+        raise UserFacingError("usage.file", reason, "Check that you may write in that directory.") from None
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except OSError:

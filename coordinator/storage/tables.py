@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The tables, and the refusal of a database that has others."""
+"""The tables, and the error of a database that has others."""
 
 from typing import Final
 
@@ -100,14 +100,14 @@ class OlderDatabaseError(UserFacingError):
         self.version = version
 
 
-def find_organisation(connection: Connection, expected: str | None) -> str | None:
+def find_organization(connection: Connection, expected: str | None) -> str | None:
     """Return whose database this is, or None without tables; refuse one that no coordinator may use."""
     names = {*connection.exec_driver_sql(_NAMES[connection.dialect.name]).scalars()}
     if _TABLE_OF_FORMAT_0 in names:
         raise UserFacingError(
             "coordinator.database_format",
             "this database is of format 0, which this quorumseal does not read",
-            "Name an empty database, and found the organisation anew.",
+            "Name an empty database, and found the organization anew.",
         )
     whole = {*metadata.tables}
     if connection.dialect.name == "postgresql":  # a restored dump adds the keys last
@@ -122,9 +122,9 @@ def find_organisation(connection: Connection, expected: str | None) -> str | Non
         raise newer_database()
     if expected not in (None, row.organisation):
         raise UserFacingError(
-            "coordinator.other_organisation",
+            "coordinator.other_organization",
             f"this database belongs to {as_word(row.organisation)}, not to {expected}",
-            "Name this organisation's own database.",
+            "Name this organization's own database.",
         )
     if row.version < VERSION:
         raise OlderDatabaseError(row.version)

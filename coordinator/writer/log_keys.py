@@ -20,7 +20,7 @@ class LogKeys:
         """The operator may have made the next key since the start."""
         self._held = {**self._held, **{Key.of(key.public): key for key in self._read_keys()}}
 
-    def find_refusal(self, log: LogConfig) -> UserFacingError | None:
+    def find_error(self, log: LogConfig) -> UserFacingError | None:
         if log.key in self._held:
             return None
         return UserFacingError(
@@ -32,6 +32,6 @@ class LogKeys:
     def key_for(self, log: LogConfig) -> PrivateKey:
         if log.key not in self._held:
             self.read_again()
-        if refusal := self.find_refusal(log):
-            raise refusal
+        if error := self.find_error(log):
+            raise error
         return self._held[log.key]

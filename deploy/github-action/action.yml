@@ -17,7 +17,7 @@ inputs:
     description: The version, with or without a v before it; by default the tag
     default: ${{ github.ref_name }}
   artifacts:
-    description: A folder with all files of the release, or one file
+    description: A directory with all files of the release, or one file
     default: dist
   allow-break-glass:
     description: Set it to true only where a release can be undone. It accepts a break-glass.

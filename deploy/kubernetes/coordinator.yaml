@@ -36,7 +36,7 @@ spec:
             matchLabels: *labels
       terminationGracePeriodSeconds: 60
       initContainers:
-        - name: folder # a secret is its group's to read, and the coordinator opens no key that is
+        - name: directory # a secret is its group's to read, and the coordinator opens no key that is
           image: registry.acme.example/quorumseal
           command:
             - sh

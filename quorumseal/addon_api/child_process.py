@@ -22,7 +22,7 @@ def ask_child(module: str, question: bytes, *, max_bytes: int, max_seconds: floa
     try:
         with TemporaryFile() as answer:
             subprocess.run(  # noqa: S603 - a module of our own table
-                # -P: else Python would load modules from the present folder, where a download can be.
+                # -P: else Python would load modules from the present directory, where a download can be.
                 [sys.executable, "-P", "-m", module],
                 env=keyless_environment(),
                 input=question,

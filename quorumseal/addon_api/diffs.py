@@ -44,7 +44,7 @@ class DiffParams(JsonObject):
     sample: InspectionInput
     form: DiffFormat
     width: int
-    colour: bool = False
+    color: bool = False
     source: str | None = None
     """A git repository or a commit on this machine."""
 
@@ -77,7 +77,9 @@ def show_diff(drawn: str, form: DiffFormat, stream: TextIO) -> object:
             file.write(drawn.encode())
     except OSError as error:
         reason = f"The page cannot be written: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Make room, or name another folder in TMPDIR.") from None
+        raise UserFacingError(
+            "usage.file", reason, "Make room, or name another directory in TMPDIR."
+        ) from None
     Screen(stream).say(Severity.FACT, f"The change is in {as_word(file.name)}, which only you can read")
     if sys.stdout.isatty():
         webbrowser.open(Path(file.name).as_uri())

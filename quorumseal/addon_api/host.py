@@ -54,7 +54,7 @@ class AgentHost(AddOnHost, Protocol):
         """Its owner's."""
 
     @property
-    def folder(self) -> Path:
+    def directory(self) -> Path:
         """Its home, in which an add-on may keep files."""
 
     @property

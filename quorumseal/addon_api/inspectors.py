@@ -72,7 +72,7 @@ class InspectionInput(JsonObject):
     baseline: Baseline | None = None
     """Without one, everything counts as new."""
     memory: str | None = None
-    """The inspectors' own folder.  An earlier artifact is not looked for if a file there has its ``key``."""
+    """The inspectors' own directory.  An earlier artifact is not looked for if a file there has its ``key``."""
     fetch: tuple[str, ...] = ()
     """The prefixes of the addresses that an inspector may contact, as in the agent's ``fetch`` setting."""
 

@@ -57,4 +57,4 @@ class SubscriberHost(AddOnHost, Protocol):
         """Have ``fetch`` say so while an add-on has not delivered for a release."""
 
     def put_beside(self, add_on: str, release: str, files: Mapping[str, bytes]) -> None:
-        """Replace the folder ``RELEASE.ADD_ON`` wherever bundles are published; without files, remove it."""
+        """Replace the directory ``RELEASE.ADD_ON`` wherever bundles are published; without files, remove it."""

@@ -12,10 +12,10 @@ from quorumseal.proofs.signatures.dsse import Envelope
 
 
 class PasskeyHost(SubscriberHost, Protocol):
-    """A coordinator that takes enrolments."""
+    """A coordinator that takes enrollments."""
 
     def check_invitation(self, key_id: str) -> None:
-        """Refuse unless the invitation with this key can still enrol a passkey."""
+        """Refuse unless the invitation with this key can still enroll a passkey."""
 
-    def enrol(self, envelope: Envelope) -> None:
-        """Return once an enrolment waits for the root."""
+    def enroll(self, envelope: Envelope) -> None:
+        """Return once an enrollment waits for the root."""

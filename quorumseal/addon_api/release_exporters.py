@@ -40,7 +40,7 @@ def publish_beside(
     *,
     edition: Edition = lambda *_: "",
 ) -> None:
-    """Keep the folder ``PRODUCT@VERSION.ADD_ON`` beside the bundle of each release that stands."""
+    """Keep the directory ``PRODUCT@VERSION.ADD_ON`` beside the bundle of each release that stands."""
     ReleaseExporter(
         host,
         add_on,

@@ -15,7 +15,7 @@ from quorumseal.terminal.screen import Progress
 from quorumseal.terminal.untrusted_text import as_word
 
 _PIECE_BYTES: Final = 64 << 10  # stays in the processor's cache: with 1 MiB, hashing took a third longer
-_SAME_FOLDER: Final = rf"([/{re.escape(os.sep)}]\.?)+\Z"
+_SAME_DIRECTORY: Final = rf"([/{re.escape(os.sep)}]\.?)+\Z"
 """An end such as ``/`` or ``/.``, which would make the system follow a link."""
 
 
@@ -24,12 +24,12 @@ class UnhashedFile(Frozen):
 
     path: str
     size: int
-    name_in_folder: str | None = None
+    name_in_directory: str | None = None
 
 
 def find_files(paths: Iterable[str], *, excluded: Iterable[str] = ()) -> list[UnhashedFile]:
-    """Return the files that these paths are or hold; a folder's are without the ``excluded`` ones."""
-    # Not by inode, nor by where a link leads: a bundle that is also a script in the folder counts there.
+    """Return the files that these paths are or hold; a directory's are without the ``excluded`` ones."""
+    # Not by inode, nor by where a link leads: a bundle that is also a script in the directory counts there.
     left_out = set(map(os.path.abspath, excluded))
     found: list[UnhashedFile] = []
     for path in paths:
@@ -42,7 +42,7 @@ def find_files(paths: Iterable[str], *, excluded: Iterable[str] = ()) -> list[Un
             raise UserFacingError(
                 "usage.file", f"{as_word(path)} holds no files", "Name the files themselves."
             )
-        found += sorted(inside, key=lambda each: os.fsencode(each.name_in_folder or ""))
+        found += sorted(inside, key=lambda each: os.fsencode(each.name_in_directory or ""))
     return found
 
 
@@ -57,14 +57,14 @@ def hash_files(found: Sequence[UnhashedFile], progress: Progress) -> tuple[Artif
     files, buffer = [], memoryview(bytearray(_PIECE_BYTES))
     try:
         for each in found:
-            in_folder, digest = each.name_in_folder is not None, hashlib.sha256()
+            in_directory, digest = each.name_in_directory is not None, hashlib.sha256()
             with open_plain_file(each.path, follow_link=False) as file:
                 while count := file.readinto(buffer):
                     digest.update(buffer[:count])
                     done += count
                     progress(done, total)
-            path = each.name_in_folder or each.path.replace(os.sep, "/")
-            files.append(ArtifactFile(path=path, sha256=digest.digest(), in_folder=in_folder))
+            path = each.name_in_directory or each.path.replace(os.sep, "/")
+            files.append(ArtifactFile(path=path, sha256=digest.digest(), in_directory=in_directory))
     finally:
         progress(total, total)
     return tuple(files)
@@ -72,21 +72,23 @@ def hash_files(found: Sequence[UnhashedFile], progress: Progress) -> tuple[Artif
 
 def _refuse_link(path: str) -> None:
     """It may lead elsewhere for the program that uses it."""
-    if os.path.islink(re.sub(_SAME_FOLDER, "", path)):
-        raise UserFacingError("usage.file", f"{as_word(path)} is a link", "Name the file or folder itself.")
+    if os.path.islink(re.sub(_SAME_DIRECTORY, "", path)):
+        raise UserFacingError(
+            "usage.file", f"{as_word(path)} is a link", "Name the file or directory itself."
+        )
 
 
 def _walk(top: str) -> Iterator[UnhashedFile]:
     """Skip nothing: what is not hashed would still be installed.  A link could lead elsewhere tomorrow."""
-    folders = [(top, "")]
-    while folders:
-        folder, prefix = folders.pop()
-        with reading(folder), os.scandir(folder) as entries:
+    directories = [(top, "")]
+    while directories:
+        directory, prefix = directories.pop()
+        with reading(directory), os.scandir(directory) as entries:
             for entry in entries:
                 name = prefix + entry.name
                 if entry.is_dir(follow_symlinks=False):
-                    folders.append((entry.path, f"{name}/"))
+                    directories.append((entry.path, f"{name}/"))
                 elif entry.is_file(follow_symlinks=False):
-                    yield UnhashedFile(path=entry.path, size=entry.stat().st_size, name_in_folder=name)
+                    yield UnhashedFile(path=entry.path, size=entry.stat().st_size, name_in_directory=name)
                 else:
                     raise not_plain(entry.path)

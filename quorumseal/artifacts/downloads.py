@@ -31,7 +31,7 @@ _INTERNET6: Final = IPv6Network("2000::/3")
 
 
 def is_allowed(url: str, prefixes: Sequence[str]) -> bool:
-    """Whether an address lies below one of the signer's own.  A prefix ends with a whole host or folder."""
+    """Whether an address lies below one of the signer's own.  A prefix ends with a whole host or directory."""
     path = url
     while (decoded := unquote(path)) != path:  # some servers decode twice
         path = decoded
@@ -70,10 +70,10 @@ def _read_ip_address(address: str) -> IPv4Address | IPv6Address:
 
 
 def download_artifacts(
-    address: str, artifacts: Sequence[Subject], folder: str, prefixes: Sequence[str], progress: Progress
+    address: str, artifacts: Sequence[Subject], directory: str, prefixes: Sequence[str], progress: Progress
 ) -> list[HashedFile]:
-    """Fetch artifacts into a private folder; the first failure ends it with a ``HttpRequestError``."""
-    room = min(MAX_DOWNLOAD_BYTES, shutil.disk_usage(folder).free * 3 // 4)
+    """Fetch artifacts into a private directory; the first failure ends it with a ``HttpRequestError``."""
+    room = min(MAX_DOWNLOAD_BYTES, shutil.disk_usage(directory).free * 3 // 4)
     began, done, downloaded = time.monotonic(), 0, []
     try:
         for number, artifact in enumerate(artifacts):
@@ -85,7 +85,7 @@ def download_artifacts(
                 check=partial(check_address, prefixes=prefixes),
             )
             # Not under the requester's name, which some system might read as a device or a drive.
-            path, digest = os.path.join(folder, f"download-{number}"), hashlib.sha256()
+            path, digest = os.path.join(directory, f"download-{number}"), hashlib.sha256()
             with open(path, "xb") as file:
                 for piece in fetch_pieces(f"{address.rstrip('/')}/{quote(artifact.name)}", limits):
                     file.write(piece.data)

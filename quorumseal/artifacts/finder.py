@@ -30,11 +30,11 @@ class HashedFile(Frozen):
 
 
 def find_artifacts(
-    request: Request, named: Sequence[str], usual_folders: Sequence[str], progress: Progress
+    request: Request, named: Sequence[str], usual_directories: Sequence[str], progress: Progress
 ) -> list[HashedFile]:
-    """Hash the files that the signer names, and look for the others in the named, then the usual folders."""
-    folders = [path for path in named if os.path.isdir(path)]
-    files = [find_file(path) for path in named if path not in folders]
+    """Hash the files that the signer names, and look for the others in the named, then the usual directories."""
+    directories = [path for path in named if os.path.isdir(path)]
+    files = [find_file(path) for path in named if path not in directories]
     hashed = [
         HashedFile(artifact=_artifact_of(request, found, each.sha256), path=found.path, sha256=each.sha256)
         for found, each in zip(files, hash_files(files, progress), strict=True)
@@ -42,8 +42,8 @@ def find_artifacts(
     known = {each.artifact for each in hashed}
     places = [
         place
-        for folder in (*folders, *usual_folders)
-        for place in (os.path.join(folder, f"{request.product}@{request.version}"), folder)
+        for directory in (*directories, *usual_directories)
+        for place in (os.path.join(directory, f"{request.product}@{request.version}"), directory)
     ]
     below = {
         artifact: find_file(path)
@@ -63,17 +63,17 @@ def _artifact_of(request: Request, found: UnhashedFile, sha256: bytes) -> Subjec
     path = found.path.replace(os.sep, "/")
     try:
         return match_files(request, [ArtifactFile(path=path, sha256=sha256)], renamed=True)[0]
-    except QuorumsealError as refusal:
+    except QuorumsealError as error:
         files = [each for each in request.artifacts if each.uri is None]
-        called = [each for each in files if each.digest.sha256.hex() == refusal.facts.get("approved")]
+        called = [each for each in files if each.digest.sha256.hex() == error.facts.get("approved")]
         if called or len(files) == 1:
             return (called or files)[0]
     reason = f"{as_word(found.path)} is not part of {request.product} {request.version}"
-    raise UserFacingError("artifact.other", reason, "Name its files, or the folder that holds them.")
+    raise UserFacingError("artifact.other", reason, "Name its files, or the directory that holds them.")
 
 
-def _find_below(folders: Iterable[str], name: str) -> str | None:
-    """No artifact's name leads out of a folder.  Some Macs write ü as two characters."""
+def _find_below(directories: Iterable[str], name: str) -> str | None:
+    """No artifact's name leads out of a directory.  Some Macs write ü as two characters."""
     spellings = (name, normalize("NFC", name), normalize("NFD", name))
-    paths = (os.path.join(folder, each) for folder in folders for each in spellings)
+    paths = (os.path.join(directory, each) for directory in directories for each in spellings)
     return next(filter(os.path.isfile, paths), None)

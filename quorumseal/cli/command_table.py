@@ -16,11 +16,11 @@ class Command(Frozen, kw_only=False):
     module: str
     help: str
     claim: str = "done"
-    """The field of its JSON that is false after a refusal."""
+    """The field of its JSON that is false after an error."""
 
 
 class AddOn(Frozen):
-    """A folder of ``quorumseal_addons``.  Its modules are named from there; see ``quorumseal.addon_api``."""
+    """A directory of ``quorumseal_addons``.  Its modules are named from there; see ``quorumseal.addon_api``."""
 
     commands: Mapping[str, Command] = field(default_factory=dict)
     groups: Mapping[str, str] = field(default_factory=dict)
@@ -34,14 +34,14 @@ class AddOn(Frozen):
     image_readers: tuple[str, ...] = ()
     parts: Mapping[str, str] = field(default_factory=dict)
     """The modules that the core imports for one job each, by ``import_part``.  No two add-ons do the same."""
-    folders_beside: tuple[str, ...] = ()
-    """What it may publish beside a bundle, as ``PRODUCT@VERSION.FOLDER``."""
+    directories_beside: tuple[str, ...] = ()
+    """What it may publish beside a bundle, as ``PRODUCT@VERSION.DIRECTORY``."""
 
 
 _REQUESTS: Final = "signer_agent.requests"
 _DECISIONS: Final = "signer_agent.decisions"
 _RELEASES: Final = "signer_agent.releases"
-_ORGANISATION: Final = "signer_agent.organization"
+_ORGANIZATION: Final = "signer_agent.organization"
 _OPERATOR: Final = "coordinator.operator"
 
 # fmt: off
@@ -73,14 +73,14 @@ _CORE_COMMANDS: Final = {
     "fetch": Command(f"{_RELEASES}.fetch_command", "get a release's bundle, or a copy of the log"),
     "submit": Command(f"{_RELEASES}.submit_command", "send what an air-gapped signer has signed"),
 
-    "join": Command(f"{_ORGANISATION}.join_command", "join an organisation by its invitation"),
+    "join": Command(f"{_ORGANIZATION}.join_command", "join an organization by its invitation"),
     "agent run": Command("signer_agent.service.run_command", "keep reading and cosigning the log"),
-    "policy show": Command(f"{_ORGANISATION}.show_command", "show the policy in words"),
-    "policy check": Command(f"{_ORGANISATION}.check_command", "say what a policy.toml would change"),
-    "policy edit": Command(f"{_ORGANISATION}.edit_command", "propose a change of the policy"),
-    "policy sign": Command(f"{_ORGANISATION}.sign_command", "read a proposed policy, and sign it"),
-    "key rotate": Command(f"{_ORGANISATION}.rotate_command", "change to a new key of yours"),
-    "key block": Command(f"{_ORGANISATION}.block_command", "stop a lost or stolen key at once"),
+    "policy show": Command(f"{_ORGANIZATION}.show_command", "show the policy in words"),
+    "policy check": Command(f"{_ORGANIZATION}.check_command", "say what a policy.toml would change"),
+    "policy edit": Command(f"{_ORGANIZATION}.edit_command", "propose a change of the policy"),
+    "policy sign": Command(f"{_ORGANIZATION}.sign_command", "read a proposed policy, and sign it"),
+    "key rotate": Command(f"{_ORGANIZATION}.rotate_command", "change to a new key of yours"),
+    "key block": Command(f"{_ORGANIZATION}.block_command", "stop a lost or stolen key at once"),
 
     "try": Command(f"{_OPERATOR}.try_command", "play a whole release on this machine"),
     "doctor": Command(
@@ -105,7 +105,7 @@ _CORE_GROUPS: Final = {
     "coordinator": "run the server",
 }
 
-# An add-on leaves with its folder and its entry here.  `scripts/without` shows that.
+# An add-on leaves with its directory and its entry here.  `scripts/without` shows that.
 ADD_ONS: Final[dict[str, AddOn]] = {
     "release_key": AddOn(
         commands={
@@ -119,7 +119,7 @@ ADD_ONS: Final[dict[str, AddOn]] = {
         agent_services=("threshold.service",),
         coordinator_services=("service",),
         parts={"copy verifier": "platform_signing.verification", "policy receipt checker": "policy_updates"},
-        folders_beside=("signatures",),
+        directories_beside=("signatures",),
     ),
     "inspect": AddOn(
         commands={"compare": Command("compare_command", "show what is new in an artifact", "compared")},
@@ -146,7 +146,7 @@ ADD_ONS: Final[dict[str, AddOn]] = {
     "timestamps": AddOn(
         coordinator_services=("service",),
         parts={"timestamp verifier": "verification"},
-        folders_beside=("timestamps",),
+        directories_beside=("timestamps",),
     ),
     "exports": AddOn(
         commands={
@@ -157,7 +157,7 @@ ADD_ONS: Final[dict[str, AddOn]] = {
         },
         groups={"export": "write files for other tools"},
         coordinator_services=("service",),
-        folders_beside=("approvals",),
+        directories_beside=("approvals",),
     ),
     "audit": AddOn(
         commands={
@@ -196,7 +196,9 @@ PARTS: Final = {
     for name, each in ADD_ONS.items()
     for part, module in each.parts.items()
 }
-FOLDERS_BESIDE: Final = tuple(sorted(name for each in ADD_ONS.values() for name in each.folders_beside))
+DIRECTORIES_BESIDE: Final = tuple(
+    sorted(name for each in ADD_ONS.values() for name in each.directories_beside)
+)
 
 
 def import_part(part: str) -> ModuleType:

@@ -21,22 +21,26 @@ def add_deadline_option(parser: ArgumentParser, about: str, *, required: bool = 
     parser.add_argument("--deadline", type=_read_span, required=required, metavar="TIME", help=about)
 
 
-def end_of(span: Span, start: datetime, terms: PolicySettings | Unreadable) -> datetime:
+def end_of(span: Span, start: datetime, settings: PolicySettings | Unreadable) -> datetime:
     if isinstance(span, timedelta):
         return start.astimezone(UTC) + span
-    calendar = require_readable(terms).calendar
+    calendar = require_readable(settings).calendar
     return add_span(start, span, calendar, _load_zone(calendar.zone))
 
 
 def plan_times(
-    span: Span | None, rule: Rule | None, terms: PolicySettings | Unreadable, *, at: datetime
+    span: Span | None, rule: Rule | None, settings: PolicySettings | Unreadable, *, at: datetime
 ) -> tuple[datetime, datetime]:
     """Return the deadline and the expiry.  Only the expiry binds a dishonest coordinator, so it is near."""
     latest = at + (rule.lasts if rule and rule.lasts else MAX_OPEN_TIME)
-    if isinstance(terms, Unreadable):  # Only a hold is admitted then, and its rule limits how long it lasts.
-        return latest if span is None else end_of(span, at, terms), latest
-    deadline = min(end_of(terms.deadline, at, terms), latest) if span is None else end_of(span, at, terms)
-    room = min(terms.max_extensions + 1, MAX_OPEN_TIME.days) * max(deadline - at, MIN_ROOM)
+    if isinstance(
+        settings, Unreadable
+    ):  # Only a hold is admitted then, and its rule limits how long it lasts.
+        return latest if span is None else end_of(span, at, settings), latest
+    deadline = (
+        min(end_of(settings.deadline, at, settings), latest) if span is None else end_of(span, at, settings)
+    )
+    room = min(settings.max_extensions + 1, MAX_OPEN_TIME.days) * max(deadline - at, MIN_ROOM)
     return deadline, min(deadline + room, latest)
 
 

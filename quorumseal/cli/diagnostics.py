@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What ``doctor`` finds in an agent's home or a coordinator's folder."""
+"""What ``doctor`` finds in an agent's home or a coordinator's directory."""
 
 from quorumseal.cli.error_messages import explain_to_member
 from quorumseal.errors import QuorumsealError
@@ -29,6 +29,6 @@ def wrong(says: str, next_step: str, command: str = "") -> DiagnosticResult:
     return DiagnosticResult(mark=Severity.ALARM, says=says, next_step=next_step, command=command)
 
 
-def refused(refusal: QuorumsealError) -> DiagnosticResult:
-    explained = explain_to_member(refusal)
+def refused(error: QuorumsealError) -> DiagnosticResult:
+    explained = explain_to_member(error)
     return wrong(explained.reason, explained.next_step, explained.command)

@@ -29,13 +29,13 @@ running coordinator. Warnings end with 0."""
 class _Program(Frozen, kw_only=False):
     name: str
     module: str
-    """It has ``examine(folder) -> Iterable[Diagnosis]``."""
+    """It has ``examine(directory) -> Iterable[Diagnosis]``."""
     settings_file: str
     variable: str
     default: str
 
     @property
-    def usual_folder(self) -> Path:
+    def usual_directory(self) -> Path:
         return Path(os.environ.get(self.variable) or os.path.expanduser(self.default))
 
 
@@ -54,11 +54,11 @@ _COORDINATOR: Final = _Program(
 def add_arguments(parser: ArgumentParser) -> None:
     which = parser.add_mutually_exclusive_group()
     which.add_argument("--home", metavar="DIR", help="examine the agent in this home")
-    which.add_argument("--data-dir", metavar="DIR", help="examine the coordinator in this folder")
+    which.add_argument("--data-dir", metavar="DIR", help="examine the coordinator in this directory")
 
 
 def run(arguments: Namespace) -> int:
-    examined = {program.name: _examine(program, folder) for program, folder in _find(arguments)}
+    examined = {program.name: _examine(program, directory) for program, directory in _find(arguments)}
     healthy = all(each.mark is not Severity.ALARM for found in examined.values() for each in found)
     if arguments.json:
         print_json({"healthy": healthy, **{name: plain(found) for name, found in examined.items()}})
@@ -73,20 +73,22 @@ def _find(arguments: Namespace) -> list[tuple[_Program, Path]]:
         return [(_AGENT, Path(arguments.home))]
     if arguments.data_dir:
         return [(_COORDINATOR, Path(arguments.data_dir))]
-    usual = [(program, program.usual_folder) for program in (_COORDINATOR, _AGENT)]
-    if found := [(each, folder) for each, folder in usual if os.path.exists(folder / each.settings_file)]:
+    usual = [(program, program.usual_directory) for program in (_COORDINATOR, _AGENT)]
+    if found := [
+        (each, directory) for each, directory in usual if os.path.exists(directory / each.settings_file)
+    ]:
         return found
-    places = " or in ".join(as_word(str(folder)) for _, folder in usual)
-    next_step = "Name an agent's home with --home, or a coordinator's folder with --data-dir."
+    places = " or in ".join(as_word(str(directory)) for _, directory in usual)
+    next_step = "Name an agent's home with --home, or a coordinator's directory with --data-dir."
     raise UserFacingError("usage.arguments", f"There is nothing to examine in {places}", next_step)
 
 
-def _examine(program: _Program, folder: Path) -> list[DiagnosticResult]:
+def _examine(program: _Program, directory: Path) -> list[DiagnosticResult]:
     found: list[DiagnosticResult] = []
     try:
-        found.extend(import_module(program.module).examine(folder))  # keeps what came before a refusal
-    except QuorumsealError as refusal:
-        found.append(refused(refusal))
+        found.extend(import_module(program.module).examine(directory))  # keeps what came before an error
+    except QuorumsealError as failure:
+        found.append(refused(failure))
     except ModuleNotFoundError as error:
         found.append(wrong(f"{error.name} is not installed", f"Install quorumseal[{program.name}]."))
     return found

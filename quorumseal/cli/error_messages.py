@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the refusals of the coordinator's rules mean to a member, and what to do next.
+"""What the errors of the coordinator's rules mean to a member, and what to do next.
 
 A coordinator sends only a code and facts.  The words are always those of the machine that shows them.
 """
@@ -22,7 +22,10 @@ _CLOCK: Final = ("Check the clocks of this machine and of the coordinator:", "do
 _RENAME: Final = ("Rename the file, and ask again.",)
 _REDRAFT: Final = ("Propose the change again:", "policy edit")
 _MEND: Final = ("Correct the policy, and propose it again:", "policy edit")
-_REPORT: Final = ("Tell the operator and your auditor, and keep a copy of the log:", "fetch --log log.transfer")
+_REPORT: Final = (
+    "Tell the operator and your auditor, and keep a copy of the log:",
+    "fetch --log log.transfer",
+)
 _LATER: Final = ("Try again in a moment. If it stays so, tell its operator.",)
 _IMPOSTOR: Final = ("Nothing was sent. Ask its operator, by another way than this network.",)
 _UPGRADE: Final = ("Compare your version of Quorumseal with that of its operator.",)
@@ -88,7 +91,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      "{name} begins with a dot, dash or space, ends with a dot or space, or has two spaces in a row",
      *_RENAME),
     ("request.name_portable", "{name} has a name that not every system can store", *_RENAME),
-    ("request.name_twice", "{name} has the name of another file or folder, if case is ignored", *_RENAME),
+    ("request.name_twice", "{name} has the name of another file or directory, if case is ignored", *_RENAME),
     ("request.open_exists", "You have asked for {release} already, and that is still open",
      "To replace your request, add --supersede. Or see how it stands:", "show {release}"),
     ("request.supersedes", "You can replace only your own request for {release}", *_SHOW),
@@ -164,8 +167,8 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
      "If they are not blocked yet, a colleague must run:", "key block {owner}"),
 
     # Policies.
-    ("enrolment.signature", "Not all the keys of this enrolment have signed it", "Run the command again."),
-    ("enrolment.agent_key", "An agent's key must be an Ed25519 key of its own", *_DOCTOR),
+    ("enrollment.signature", "Not all the keys of this enrollment have signed it", "Run the command again."),
+    ("enrollment.agent_key", "An agent's key must be an Ed25519 key of its own", *_DOCTOR),
     ("proposal.stale", "The policy has changed since this proposal was drafted", *_REDRAFT),
     ("proposal.seen", "This proposal does not fit the releases that the log has now", *_REDRAFT),
     ("proposal.inherited", "The new log would lose releases or revocations that this log has",
@@ -174,7 +177,7 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("proposal.too_large", "The proposed policy is too large", *_MEND),
     ("proposal.members", "A root has at most 64 members", *_MEND),
     ("proposal.seats", "All rules of a policy together ask for at most 500 approvals", *_MEND),
-    ("proposal.organisation", "The proposal gives the organisation another name", *_MEND),
+    ("proposal.organisation", "The proposal gives the organization another name", *_MEND),
     ("proposal.root", "Too few members of the proposed root have a key, so it could never sign", *_MEND),
     ("proposal.agents", "The proposal lists an agent's key twice, as a signing key, or as revoked", *_MEND),
     ("proposal.unblocks", "The proposal unblocks a key that is not blocked", *_REDRAFT),
@@ -189,8 +192,8 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("root.quorum", "Too few members of the root have signed the policy", *_REPORT),
 
     # The log.
-    ("log.empty", "The organisation is not founded yet", "All founders must join first."),
-    ("coordinator.not_founded", "The organisation is not founded yet", "All founders must join first."),
+    ("log.empty", "The organization is not founded yet", "All founders must join first."),
+    ("coordinator.not_founded", "The organization is not founded yet", "All founders must join first."),
     ("job.closed", "It takes no requests of jobs", "Its operator sets job_key under [ci]."),
     ("job.issuer", "It cannot fetch the keys of your forge", "Run the job again in a minute."),
     ("job.token product", "The policy lets no job ask for this product", *_JOB),
@@ -275,9 +278,9 @@ EXPLANATIONS: Final[tuple[tuple[str, ...], ...]] = (
     ("invitation.withdrawn", "This invitation was withdrawn or replaced", *_INVITE),
     ("invitation.used", "This invitation was used already",
      "If that was not you, tell the operator at once. A new invitation ends what this one let in."),
-    ("enrolment.voucher", "Neither an invitation nor a listed key of this signer vouches for these keys",
+    ("enrollment.voucher", "Neither an invitation nor a listed key of this signer vouches for these keys",
      *_INVITE),
-    ("enrolment.keys", "A signer joins with a signing key, and an auditor without one", *_INVITE),
+    ("enrollment.keys", "A signer joins with a signing key, and an auditor without one", *_INVITE),
     ("key.taken", "This key is somebody else's, serves another purpose, or is revoked",
      "Run the command again, with another --key."),
     ("proposal.not_signed", "No member of the root has signed this proposal", "One must run:", "policy sign"),
@@ -304,20 +307,20 @@ _ARGUMENT: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._+@-]{0,128}")
 """No option, and nothing that a shell reads."""
 
 
-def explain_to_member(refusal: QuorumsealError, option: str = "") -> UserFacingError:
-    """Put a refusal into words.  Its command ends with the option, such as `` --home X``."""
-    if isinstance(refusal, UserFacingError):
-        return refusal
-    if isinstance(refusal, PolicyError):
-        command = refusal.command and f"quorumseal {refusal.command}{option}"
-        return UserFacingError(refusal.code, refusal.reason, refusal.next_step, command=command)
-    code, facts = refusal.code, refusal.facts
+def explain_to_member(error: QuorumsealError, option: str = "") -> UserFacingError:
+    """Put an error into words.  Its command ends with the option, such as `` --home X``."""
+    if isinstance(error, UserFacingError):
+        return error
+    if isinstance(error, PolicyError):
+        command = error.command and f"quorumseal {error.command}{option}"
+        return UserFacingError(error.code, error.reason, error.next_step, command=command)
+    code, facts = error.code, error.facts
     texts = _UNNAMED | {name: _number_or_text(name, fact) for name, fact in facts.items()}
     with_cause = f"{code} {facts.get('cause')}"
     row = with_cause if fill_row(EXPLANATIONS, with_cause, texts) else code
     reason, next_step, *_ = fill_row(EXPLANATIONS, row, texts) or _UNKNOWN
     # "You have approved this already" must not pass for something that this machine has verified.
-    if isinstance(refusal, CoordinatorError) and not reason.startswith("The coordinator"):
+    if isinstance(error, CoordinatorError) and not reason.startswith("The coordinator"):
         reason = f"The coordinator refused: {reason}"
     plain = {
         name: text for name, text in facts.items() if isinstance(text, str) and _ARGUMENT.fullmatch(text)

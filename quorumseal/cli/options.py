@@ -25,7 +25,7 @@ def at_warnings(at: datetime | None) -> tuple[str, ...]:
 
 
 def read_name(text: str) -> str:
-    """Read an argument that names a person, a role, a product or an organisation."""
+    """Read an argument that names a person, a role, a product or an organization."""
     try:
         return check_name(text)
     except FormatError:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-"""For those who use a release (docs/specification.md, The command).  The kernel judges; this folder reads.
+"""For those who use a release (docs/specification.md, The command).  The kernel judges; this directory reads.
 
-``explanations``     a sentence and a next step for each refusal
+``explanations``     a sentence and a next step for each error
 ``knowledge``        the trust file, and the status files at hand
 ``bundles``          which bundle to try, and whether its name is honest
 ``verification``     ``quorumseal.verify()``

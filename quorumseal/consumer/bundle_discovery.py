@@ -19,7 +19,7 @@ from quorumseal.system.files import read_bytes, reading
 
 SUFFIX: Final = ".quorumseal.json"
 COPIES_SUFFIX: Final = ".signed-copies.json"
-# Anybody may have filled the folder.  Beyond these limits the consumer must name the bundle.
+# Anybody may have filled the directory.  Beyond these limits the consumer must name the bundle.
 MAX_BUNDLES: Final = 10_000
 MAX_BYTES_SEARCHED: Final = 64 << 20
 MAX_BUNDLES_TRIED: Final = 100
@@ -29,9 +29,9 @@ _FIRST_PAYLOAD: Final = b'"payload":"'
 """A bundle has one spelling, in which the request's comes first.  So a search parses no bundle."""
 
 
-def find_bundles(folder: str, question: VerificationInput) -> list[str]:
+def find_bundles(directory: str, question: VerificationInput) -> list[str]:
     """Return the bundles to try, a release before a break-glass.  Nothing here is verified."""
-    sizes = _list_bundles(folder)
+    sizes = _list_bundles(directory)
     if len(sizes) == 1:
         return list(sizes)
     require(len(sizes) <= MAX_BUNDLES and sum(sizes.values()) <= MAX_BYTES_SEARCHED, "usage.bundles")
@@ -57,11 +57,11 @@ def find_bundles(folder: str, question: VerificationInput) -> list[str]:
     return []
 
 
-def find_copies(folder: str) -> list[str]:
+def find_copies(directory: str) -> list[str]:
     """Return what looks like a release key's statements about signed copies; two are enough to tell."""
-    with suppress(OSError), os.scandir(folder or os.curdir) as entries:
+    with suppress(OSError), os.scandir(directory or os.curdir) as entries:
         names = (each.name for each in entries if each.name.endswith(COPIES_SUFFIX))
-        return [os.path.join(folder, name) for name in islice(names, 2)]
+        return [os.path.join(directory, name) for name in islice(names, 2)]
     return []
 
 
@@ -80,12 +80,13 @@ def check_bundle_name(path: str, request: Request) -> None:
     require(is_honest, "release.other", holds=f"{product} {version}")
 
 
-def _list_bundles(folder: str) -> dict[str, int]:
+def _list_bundles(directory: str) -> dict[str, int]:
     """Return their sizes by their paths; stop at one too many."""
-    with reading(folder), os.scandir(folder or os.curdir) as entries:
+    with reading(directory), os.scandir(directory or os.curdir) as entries:
         bundles = (each for each in entries if each.name.endswith(SUFFIX) and os.path.isfile(each.path))
         return {
-            os.path.join(folder, each.name): each.stat().st_size for each in islice(bundles, MAX_BUNDLES + 1)
+            os.path.join(directory, each.name): each.stat().st_size
+            for each in islice(bundles, MAX_BUNDLES + 1)
         }
 
 

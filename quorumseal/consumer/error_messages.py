@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What each refusal means to a consumer, and what to do next."""
+"""What each error means to a consumer, and what to do next."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -31,7 +31,7 @@ EXPLANATIONS: Final = (
      ("If the release is older than your trust file, get {organisation}'s newest {missing_status}, "
       "and name it with --status. Never take a trust file from a mirror.")),
     ("root.not_pinned", "{document} is not from the {organisation} that your trust file names",
-     "Check that both are from the same organisation. Never take a trust file from a mirror."),
+     "Check that both are from the same organization. Never take a trust file from a mirror."),
     ("root.chain", "the roots and the policy in {document} do not belong together", _AGAIN),
     ("root.quorum", "too few of {organisation}'s root signers signed the rules in {document}", _AGAIN),
     ("policy.invalid", "the policy in {document} breaks the rules for policies", _REPORT),
@@ -68,7 +68,7 @@ EXPLANATIONS: Final = (
 
     ("bundle.missing", "no bundle for it lies beside it",
      ("Download its PRODUCT@VERSION.quorumseal.json from {organisation}. "
-      "If that lies elsewhere, or inside a folder that you verify, name it with --bundle.")),
+      "If that lies elsewhere, or inside a directory that you verify, name it with --bundle.")),
     ("usage.bundles", "There are too many bundles to try them all", "Name the right one with --bundle."),
     ("artifact.other",
      "{path} has the hash {found:.12}…, but {organisation} approved {approved:.12}… for {release}",
@@ -95,8 +95,8 @@ EXPLANATIONS: Final = (
      "Ask {organisation} for the bundle of its ratification, or for another version."),
     ("release.lapsed", "it was a break-glass release, by people who could no longer make one",
      "Ask {organisation} for the bundle of its ratification, or for another version."),
-    ("release.drill", "it is a drill, in which one person has all the keys",
-     "To try things out, add --allow-drill."),
+    ("release.demo", "it is a demo, in which one person has all the keys",
+     "To try things out, add --allow-demo."),
     ("release.provisional", "it is a break-glass release by fewer people, and counts only until {until}",
      "Wait until {organisation} ratifies it. If you cannot wait, add --allow-break-glass."),
 )
@@ -105,18 +105,18 @@ EXPLANATIONS: Final = (
 
 @contextmanager
 def explaining(**known: Fact) -> Iterator[None]:
-    """Put refusals into words, with what the caller knows and the kernel does not."""
+    """Put errors into words, with what the caller knows and the kernel does not."""
     try:
         yield
     except UserFacingError:
         raise
-    except QuorumsealError as refusal:
-        raise explain(refusal, **known) from None
+    except QuorumsealError as error:
+        raise explain(error, **known) from None
 
 
-def explain(refusal: QuorumsealError, **known: Fact) -> UserFacingError:
-    texts = {name: fact_text(name, fact) for name, fact in {**refusal.facts, **known}.items()}
-    # A missing sentence must not turn a refusal into a crash.
-    words = fill_row(EXPLANATIONS, refusal.code, texts)
+def explain(error: QuorumsealError, **known: Fact) -> UserFacingError:
+    texts = {name: fact_text(name, fact) for name, fact in {**error.facts, **known}.items()}
+    # A missing sentence must not turn an error into a crash.
+    words = fill_row(EXPLANATIONS, error.code, texts)
     reason, next_step = words or ("a rule of format 1 is broken", "The specification has its code.")
-    return UserFacingError(refusal.code, reason, next_step, facts=refusal.facts)
+    return UserFacingError(error.code, reason, next_step, facts=error.facts)

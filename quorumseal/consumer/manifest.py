@@ -9,7 +9,13 @@ from typing import TypeAlias
 
 from quorumseal.artifacts.digests import UnhashedFile, find_file, hash_files
 from quorumseal.consumer.trust_context import TrustContext, add_status_beside, gather_knowledge
-from quorumseal.consumer.verification import VerificationResult, VerifyOptions, folder_of, judge, judge_image
+from quorumseal.consumer.verification import (
+    VerificationResult,
+    VerifyOptions,
+    directory_of,
+    judge,
+    judge_image,
+)
 from quorumseal.errors import FormatError, UserFacingError
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.artifact_files import ArtifactFile
@@ -41,7 +47,9 @@ def read_manifest(path: str, trust: str | None, demands: VerifyOptions) -> list[
         fields = FieldReader(
             read_json(read_bytes(path, MAX_DOCUMENT_BYTES), max_bytes=MAX_DOCUMENT_BYTES), "manifest"
         )
-        listed = [_read_entry(each, folder_of(path), trust, demands) for each in fields.objects("artifacts")]
+        listed = [
+            _read_entry(each, directory_of(path), trust, demands) for each in fields.objects("artifacts")
+        ]
         fields.require_all_read()
         if not listed:
             raise FormatError("it lists nothing")
@@ -67,23 +75,25 @@ def verify_manifest(
                 results[each] = judge_image(each.path, known, each.demands)
             else:
                 found[each] = find_file(each.path)
-        except UserFacingError as refusal:
-            results[each] = refusal
+        except UserFacingError as error:
+            results[each] = error
     files = dict(zip(found, hash_files(list(found.values()), progress), strict=True))
     for group in _group(files, lambda each: each.trust):
         try:
             results.update(_verify_under_one_trust(group, files))
-        except UserFacingError as refusal:
-            results.update(dict.fromkeys(group, refusal))
+        except UserFacingError as error:
+            results.update(dict.fromkeys(group, error))
     return [(each, results[each]) for each in listed]
 
 
-def _read_entry(fields: FieldReader, folder: str, trust: str | None, demands: VerifyOptions) -> ManifestEntry:
+def _read_entry(
+    fields: FieldReader, directory: str, trust: str | None, demands: VerifyOptions
+) -> ManifestEntry:
     def path_in(name: str) -> str:
         text = fields.text(name)
         if not text or "\0" in text:
             raise fields.invalid_field(name, "a path")
-        return os.path.join(folder, text)
+        return os.path.join(directory, text)
 
     def agreed(name: str, asked: str | None) -> str | None:
         """A list must not demand less than the command line."""
@@ -115,9 +125,9 @@ def _verify_under_one_trust(
 ) -> _Results:
     first = listed[0]
     gathered = gather_knowledge(first.trust, first.demands.status, offline=first.demands.offline)
-    for neighbours in _group(listed, lambda each: folder_of(each.path)):
-        known = add_status_beside(gathered, folder_of(neighbours[0].path))
-        for alike in _group(neighbours, lambda each: each.demands):
+    for neighbors in _group(listed, lambda each: directory_of(each.path)):
+        known = add_status_beside(gathered, directory_of(neighbors[0].path))
+        for alike in _group(neighbors, lambda each: each.demands):
             yield from _verify_together(alike, files, known)
 
 
@@ -128,9 +138,9 @@ def _verify_together(
     demands, half = listed[0].demands, len(listed) // 2
     result: Result
     try:
-        result = judge(tuple(files[each] for each in listed), folder_of(listed[0].path), known, demands)
-    except UserFacingError as refusal:
-        result = refusal
+        result = judge(tuple(files[each] for each in listed), directory_of(listed[0].path), known, demands)
+    except UserFacingError as error:
+        result = error
     if (
         half
         and isinstance(result, UserFacingError)

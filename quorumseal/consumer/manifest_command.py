@@ -45,7 +45,7 @@ def run_manifest(arguments: Namespace, demands: VerifyOptions) -> int:
         *dict.fromkeys(text for _, each in results for text in each.warnings),
         *at_warnings(arguments.at),
     ]
-    codes = (refusal.code for _, refusal in refused)
+    codes = (error.code for _, error in refused)
     code = min(codes, key=lambda each: _GRAVEST_FIRST.index(exit_code_of(each)), default=None)
 
     if arguments.junit is not None:
@@ -66,8 +66,8 @@ def _draw_refused(
     screen = Screen(sys.stderr)
     screen.say(Severity.ALARM, f"Not verified: {len(refused):,} of {total:,}. Do not use these:")
     screen.facts(
-        (as_word(each.path), f"{refusal.reason}. {refusal.next_step} [{refusal.code}]")
-        for each, refusal in refused[:MAX_SHOWN]
+        (as_word(each.path), f"{error.reason}. {error.next_step} [{error.code}]")
+        for each, error in refused[:MAX_SHOWN]
     )
     _draw_rest(screen, len(refused), warnings)
 

@@ -72,9 +72,9 @@ def gather_knowledge(trust_path: str, status_path: str | None, *, offline: bool)
     )
 
 
-def add_status_beside(known: TrustContext, folder: str) -> TrustContext:
+def add_status_beside(known: TrustContext, directory: str) -> TrustContext:
     """Pass over a false one: whoever put it there could as well have left it out."""
-    path = os.path.join(folder, "status.json")
+    path = os.path.join(directory, "status.json")
     if known.fetch_failed and os.path.lexists(path):
         warning = f"{as_word(path)} was not read, because of status_url: name it with --status."
         return replace(known, warnings=(*known.warnings, warning))
@@ -82,8 +82,8 @@ def add_status_beside(known: TrustContext, folder: str) -> TrustContext:
         return known
     try:
         beside = read_status_file(path, known.trust)
-    except UserFacingError as refusal:
-        warning = f"A status file was passed over: {refusal.reason}."
+    except UserFacingError as error:
+        warning = f"A status file was passed over: {error.reason}."
         return replace(known, warnings=(*known.warnings, warning))
     with explaining(organisation=known.trust.organisation, document=path):
         return replace(known, status=merge_statuses([beside, known.status] if known.status else [beside]))
@@ -97,8 +97,8 @@ def read_kept_status(trust_path: str, trust: TrustFile) -> VerifiedStatus | None
     path = kept_status_path(trust_path)
     try:
         return read_status_file(path, trust) if os.path.lexists(path) else None
-    except UserFacingError as refusal:
-        refusal.next_step = "If you know why, delete that file, and run quorumseal trust update."
+    except UserFacingError as error:
+        error.next_step = "If you know why, delete that file, and run quorumseal trust update."
         raise
 
 

@@ -33,16 +33,16 @@ Exit codes: 0 verified, 1 a defect, 2 wrong usage or an unreadable file,
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     parser.usage = "%(prog)s PATH... --trust FILE [OPTION...]"
-    add("paths", nargs="*", metavar="PATH", help="a file, or a folder with the whole release")
+    add("paths", nargs="*", metavar="PATH", help="a file, or a directory with the whole release")
     add("--image", help="verify an image in its registry, in place of paths")
     add("--trust", metavar="FILE", help="the trust file that you got from the organisation")
     add("--bundle", metavar="FILE", help="the release's PRODUCT@VERSION.quorumseal.json")
-    add("--status", metavar="FILE", help="the organisation's status.json, with revocations")
+    add("--status", metavar="FILE", help="the organization's status.json, with revocations")
     add("--product", metavar="NAME", help="refuse any other product")
     add("--version", help="refuse any other version, such as an older one")
     add("--renamed", action="store_true", help="accept files and bundles that you renamed")
     add("--allow-break-glass", action="store_true", help="accept an emergency release by fewer people")
-    add("--allow-drill", action="store_true", help="accept what quorumseal try has released")
+    add("--allow-demo", action="store_true", help="accept what quorumseal try has released")
     add("--platform-signed", action="store_true", help="accept them on the release key's word")
     add("--offline", action="store_true", help="do not fetch the trust file's status_url")
     add("--require-timestamp", metavar="FILE", help="demand one by the authority with this root")
@@ -64,7 +64,7 @@ def run(arguments: Namespace) -> int:
         version=arguments.version,
         renamed=arguments.renamed,
         allow_break_glass=arguments.allow_break_glass,
-        allow_drill=arguments.allow_drill,
+        allow_demo=arguments.allow_demo,
         offline=arguments.offline,
         require_timestamp=arguments.require_timestamp,
         platform_signed=arguments.platform_signed,
@@ -74,14 +74,14 @@ def run(arguments: Namespace) -> int:
         raise UserFacingError("usage.arguments", "An image is verified alone", "List many in a --manifest.")
     if arguments.platform_signed and (arguments.image is not None or arguments.manifest is not None):
         raise UserFacingError(
-            "usage.arguments", "--platform-signed is for paths", "Name the files or their folder."
+            "usage.arguments", "--platform-signed is for paths", "Name the files or their directory."
         )
     if arguments.manifest is not None:
         from quorumseal.consumer.manifest_command import run_manifest
 
         return run_manifest(arguments, demands)
     if arguments.trust is None:
-        next_step = "Get the organisation's trust.json once, from a source that you trust, and add --trust."
+        next_step = "Get the organization's trust.json once, from a source that you trust, and add --trust."
         raise UserFacingError("usage.arguments", "Nothing says whom you trust", next_step)
 
     try:
@@ -89,8 +89,8 @@ def run(arguments: Namespace) -> int:
             verified = verify_image(arguments.image, arguments.trust, demands)
         else:
             verified = verify_paths(arguments.paths, arguments.trust, demands, progress_meter("Hashing"))
-    except UserFacingError as refusal:
-        refusal.warnings += at_warnings(arguments.at)
+    except UserFacingError as error:
+        error.warnings += at_warnings(arguments.at)
         raise
     warnings = (*verified.warnings, *at_warnings(arguments.at))
     if arguments.json:

@@ -27,16 +27,16 @@ MIN_LIFE_LEFT: Final = timedelta(days=7)
 
 
 def suggest_policy_file(
-    organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], *, drill: bool = False
+    organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], *, demo: bool = False
 ) -> str:
     """Return a ``policy.toml`` with the defaults for these people."""
     for name in (organisation, *products, *roles_of, *(role for each in roles_of.values() for role in each)):
         check_name(name)
-    return write_plan(suggest_plan(organisation, products, roles_of, drill=drill))
+    return write_plan(suggest_plan(organisation, products, roles_of, demo=demo))
 
 
 def read_founders(policy_file: str) -> tuple[str, tuple[str, ...]]:
-    """Return the organisation and whom to invite; refuse a file with which nobody could work."""
+    """Return the organization and whom to invite; refuse a file with which nobody could work."""
     plan = _read_first_plan(policy_file)
     for name in plan.roles_of:
         check_log_origin(f"{plan.organisation}/{name}")  # that of a witness
@@ -44,12 +44,12 @@ def read_founders(policy_file: str) -> tuple[str, tuple[str, ...]]:
 
 
 def draft_founding(
-    policy_file: str, enrolments: Sequence[Enrollment], *, origin: str, log_key: Key, at: datetime
+    policy_file: str, enrollments: Sequence[Enrollment], *, origin: str, log_key: Key, at: datetime
 ) -> Proposal:
-    """Draft the first root and policy.  Of two enrolments under one name, the later one counts."""
+    """Draft the first root and policy.  Of two enrollments under one name, the later one counts."""
     keyring = Keyring(
-        signing={each.name: (each.key,) for each in enrolments if each.key is not None},
-        agents={each.name: each.agent_key for each in enrolments if each.key and each.agent_key},
+        signing={each.name: (each.key,) for each in enrollments if each.key is not None},
+        agents={each.name: each.agent_key for each in enrollments if each.key and each.agent_key},
         origin=origin,
         log_key=log_key,
     )
@@ -67,7 +67,7 @@ def draft_log_change(
         seen=state.ledger.head,
         expires=policy.expires if at + MIN_LIFE_LEFT < policy.expires else usual_expiry(at),
         log=replace(policy.log, origin=origin, key=log_key),
-        notes=replace(require_readable(state.terms), at_once=None, unblocks=None).to_json(),
+        notes=replace(require_readable(state.settings), at_once=None, unblocks=None).to_json(),
     )
     inherited = () if origin == policy.log.origin else outcomes_of(state, history)
     return Proposal(policy_payload=write_payload(drafted), inherited=inherited)

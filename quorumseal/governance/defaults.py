@@ -19,7 +19,7 @@ _ANY_TWO: Final = (RoleRequirement(role=EVERYONE, threshold=2, checks=frozenset(
 
 
 def suggest_plan(
-    organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], *, drill: bool
+    organisation: str, products: Sequence[str], roles_of: Mapping[str, Set[str]], *, demo: bool
 ) -> PolicyConfig:
     people = {name: frozenset(roles) - {EVERYONE} for name, roles in sorted(roles_of.items())}
     rules = _suggest_rules(frozenset(products), people)
@@ -31,7 +31,7 @@ def suggest_plan(
         root_threshold=suggest_root_threshold(people, rules),
         witnesses=frozenset(list(people)[:MAX_WITNESSES]) if len(people) > MAX_WITNESSES else None,
         rules=rules,
-        terms=PolicySettings(drill=drill),
+        settings=PolicySettings(drill=demo),
     )
 
 

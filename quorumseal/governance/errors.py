@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The refusals of this folder.  They are made where a person reads them, so they have their words."""
+"""The errors of this directory.  They are made where a person reads them, so they have their words."""
 
 from quorumseal.errors import QuorumsealError
 

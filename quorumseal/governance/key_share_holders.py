@@ -16,8 +16,8 @@ from quorumseal.rules.policy_settings import (
     AgentKey,
     KeyShareHolders,
     agent_keys_of,
-    has_readable_terms,
-    require_terms,
+    has_readable_settings,
+    require_settings,
 )
 
 
@@ -46,7 +46,7 @@ def holders_text(holders: KeyShareHolders | None) -> str:
 
 def check_holders(organisation: str, present: Policy, policy: Policy) -> None:
     """Refuse a key that its proposer could have whole, and holders who could sign for others."""
-    was, holders = require_terms(present).holders, require_terms(policy).holders
+    was, holders = require_settings(present).holders, require_settings(policy).holders
     if holders is None:
         return
     check_needed(holders.names, holders.needed, policy)
@@ -66,7 +66,7 @@ def check_holders(organisation: str, present: Policy, policy: Policy) -> None:
 
 def check_needed(names: frozenset[str], needed: int, policy: Policy) -> None:
     """The key stands for a whole quorum.  So no role of several is enough, nor are those who use a page."""
-    if machines := names & require_terms(policy).job_machines:
+    if machines := names & require_settings(policy).job_machines:
         raise mistake(f"{min(machines)} can hold no share: the coordinator has its keys")
     holders = [each for each in policy.signers if each.name in names]
     releases = rules_for(Action.RELEASE, policy.rules)
@@ -82,7 +82,7 @@ def check_needed(names: frozenset[str], needed: int, policy: Policy) -> None:
 def warn_of_holders(earlier: Sequence[Policy], policy: Policy) -> Iterator[str]:
     """Yield what is wrong with the holders of the next policy, if they change."""
     present = earlier[-1]
-    was, holders = require_terms(present).holders, require_terms(policy).holders
+    was, holders = require_settings(present).holders, require_settings(policy).holders
     if holders is None or (was == holders and not find_new_agents(present, policy)):
         return
     if len(holders.one_administrator) >= holders.needed:
@@ -92,7 +92,7 @@ def warn_of_holders(earlier: Sequence[Policy], policy: Policy) -> Iterator[str]:
         yield f"{holders.needed} holders could sign what takes {seats} people to approve"
     if was is None or was.key != holders.key:
         return
-    if not all(map(has_readable_terms, earlier)):
+    if not all(map(has_readable_settings, earlier)):
         yield "This version cannot read an earlier policy, so more people may have old shares than it knows"
     departed, least = find_old_shares([*earlier, policy], holders.key)
     staying = {*agents_of(was.names, present)} & {*agent_keys_of(policy)}
@@ -116,9 +116,11 @@ def find_old_shares(policies: Sequence[Policy], key: str) -> tuple[tuple[str, ..
     A holder with a new agent is among them, as the old machine may be in other hands. Policies that
     this version cannot read are skipped, because one of them would otherwise prevent every later change.
     """
-    readable = filter(has_readable_terms, policies)
+    readable = filter(has_readable_settings, policies)
     uses = [
-        (held, policy) for policy in readable if (held := require_terms(policy).holders) and held.key == key
+        (held, policy)
+        for policy in readable
+        if (held := require_settings(policy).holders) and held.key == key
     ]
     agents = [_holding_agents(each) for _, each in uses]
     departed = frozenset[AgentKey]().union(*agents) - agents[-1]
@@ -126,7 +128,7 @@ def find_old_shares(policies: Sequence[Policy], key: str) -> tuple[tuple[str, ..
 
 
 def _holding_agents(policy: Policy) -> frozenset[AgentKey]:
-    holders = require_terms(policy).holders
+    holders = require_settings(policy).holders
     return frozenset(agents_of(holders.names if holders else (), policy))
 
 

@@ -8,7 +8,7 @@ from typing import Final
 from quorumseal.frozen import Frozen, replace
 from quorumseal.kernel.policy import Policy, ReleaseKey, Root, Rule
 from quorumseal.kernel.quorum import count_seats
-from quorumseal.rules.policy_settings import PolicySettings, require_terms
+from quorumseal.rules.policy_settings import PolicySettings, require_settings
 
 EVERYONE: Final = "everyone"
 """The role that every person has, and no machine."""
@@ -33,7 +33,7 @@ class PolicyConfig(Frozen):
     rules: tuple[Rule, ...]
     release_keys: tuple[ReleaseKey, ...] = ()
     """They belong to nobody who joins, so these alone are written out."""
-    terms: PolicySettings = PolicySettings()
+    settings: PolicySettings = PolicySettings()
     """Only the settings that ``policy.toml`` contains, so without the agents' keys and the holders."""
     expires: datetime | None = None
     """None: a year after the draft."""
@@ -47,9 +47,9 @@ class PolicyConfig(Frozen):
 
 def plan_of(root: Root, policy: Policy) -> PolicyConfig:
     """Return as much of a root and a policy as ``policy.toml`` can say."""
-    terms = require_terms(policy)
+    settings = require_settings(policy)
     witnesses = frozenset(witness_owner(each.name) for each in policy.log.witnesses)
-    with_agents = policy.persons & {agent.name for agent in terms.agents}
+    with_agents = policy.persons & {agent.name for agent in settings.agents}
     return PolicyConfig(
         organisation=root.organisation,
         people={each.name: each.roles - {EVERYONE} for each in policy.signers if not each.machine},
@@ -61,11 +61,11 @@ def plan_of(root: Root, policy: Policy) -> PolicyConfig:
         witness_threshold=policy.log.threshold,
         rules=policy.rules,
         release_keys=policy.release_keys,
-        terms=replace(terms, agents=(), at_once=None, unblocks=None, holders=None),
+        settings=replace(settings, agents=(), at_once=None, unblocks=None, holders=None),
         expires=policy.expires,
     )
 
 
 def witness_owner(witness: str) -> str:
-    """A witness is called ``ORGANISATION/NAME``."""
+    """A witness is called ``ORGANIZATION/NAME``."""
     return witness.rpartition("/")[2]

@@ -37,8 +37,8 @@ from quorumseal.kernel.signers import Key, Signer, SignerList
 from quorumseal.rules.policy_settings import (
     PolicySettings,
     agent_keys_of,
-    require_terms,
-    terms_of,
+    require_settings,
+    settings_of,
     unblocks_of,
 )
 from quorumseal.terminal.times import duration_text
@@ -53,16 +53,16 @@ class PolicyChange(Frozen, kw_only=False):
 
 
 _NOBODY: Final[Owners] = {}
-_TERMS: Final[dict[str, Callable[[PolicySettings], str]]] = {
-    "deadline": lambda terms: span_text(terms.deadline),
-    "business time": lambda terms: calendar_text(terms.calendar),
-    "extensions": lambda terms: str(terms.max_extensions),
-    "invited in turn": lambda terms: ", ".join(terms.turns) or "none",
-    "time to veto": lambda terms: duration_text(terms.veto_window),
-    "time to report": lambda terms: duration_text(terms.report_within),
-    "break-glasses": lambda terms: f"{terms.break_glass_per_quarter} a quarter",
-    "sources": lambda terms: "; ".join(map(source_text, terms.sources or ())) or "none",
-    "drill": lambda terms: "yes" if terms.drill else "no",
+_SETTINGS: Final[dict[str, Callable[[PolicySettings], str]]] = {
+    "deadline": lambda settings: span_text(settings.deadline),
+    "business time": lambda settings: calendar_text(settings.calendar),
+    "extensions": lambda settings: str(settings.max_extensions),
+    "invited in turn": lambda settings: ", ".join(settings.turns) or "none",
+    "time to veto": lambda settings: duration_text(settings.veto_window),
+    "time to report": lambda settings: duration_text(settings.report_within),
+    "break-glasses": lambda settings: f"{settings.break_glass_per_quarter} a quarter",
+    "sources": lambda settings: "; ".join(map(source_text, settings.sources or ())) or "none",
+    "demo": lambda settings: "yes" if settings.drill else "no",
 }
 
 
@@ -239,15 +239,15 @@ def _release_keys(old: Policy, new: Policy) -> Iterator[PolicyChange]:
 
 
 def _settings(old: Policy, new: Policy) -> Iterator[PolicyChange]:
-    was, now = terms_of(old), terms_of(new)
+    was, now = settings_of(old), settings_of(new)
     if isinstance(was, PolicySettings) and isinstance(now, PolicySettings):
-        yield from (*_holders(old, new), *_terms(was, now), *_jobs(old, new))
+        yield from (*_holders(old, new), *_rule_settings(was, now), *_jobs(old, new))
     elif old.notes != new.notes:
         yield PolicyChange("settings", "they change, and this version cannot read them", weakens=True)
 
 
 def _holders(old: Policy, new: Policy) -> Iterator[PolicyChange]:
-    was, now = require_terms(old).holders, require_terms(new).holders
+    was, now = require_settings(old).holders, require_settings(new).holders
     if now is not None and (was is None or (was.key, was.making) != (now.key, now.making)):
         yield PolicyChange("holders", f"{holders_text(now)}; each has signed that they made it together")
         return
@@ -258,25 +258,25 @@ def _holders(old: Policy, new: Policy) -> Iterator[PolicyChange]:
         yield PolicyChange("holders", f"a share goes to a new agent of {all_of(newcomers)}", weakens=True)
 
 
-def _terms(was: PolicySettings, now: PolicySettings) -> Iterator[PolicyChange]:
+def _rule_settings(was: PolicySettings, now: PolicySettings) -> Iterator[PolicyChange]:
     weaker = {
         "extensions": now.max_extensions > was.max_extensions,
         "time to veto": now.veto_window < was.veto_window,
         "time to report": now.report_within > was.report_within,
         "break-glasses": now.break_glass_per_quarter > was.break_glass_per_quarter,
         "sources": not {*(was.sources or ())} <= {*(now.sources or ())},
-        "drill": was.drill,
+        "demo": was.drill,
     }
-    for about, text_of in _TERMS.items():
+    for about, text_of in _SETTINGS.items():
         yield from _changed(about, text_of(was), text_of(now), weakens=weaker.get(about, False))
 
 
 def _jobs(old: Policy, new: Policy) -> Iterator[PolicyChange]:
-    def said(terms: PolicySettings) -> list[tuple[str, str]]:
-        jobs = [("job", job_text(each)) for each in terms.jobs or ()]
-        return jobs + [("account", account_text(each)) for each in terms.accounts or ()]
+    def said(settings: PolicySettings) -> list[tuple[str, str]]:
+        jobs = [("job", job_text(each)) for each in settings.jobs or ()]
+        return jobs + [("account", account_text(each)) for each in settings.accounts or ()]
 
-    was, now = require_terms(old), require_terms(new)
+    was, now = require_settings(old), require_settings(new)
     before, after = said(was), said(now)
     yield from (
         PolicyChange(about, f"no longer: {text}") for about, text in before if (about, text) not in after

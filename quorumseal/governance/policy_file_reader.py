@@ -21,7 +21,6 @@ from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.proofs.strict_json.document import JsonValue
 from quorumseal.proofs.strict_json.fields import FieldReader
 from quorumseal.proofs.strict_json.objects import text_format
-from quorumseal.proofs.strict_json.objects import text_format
 from quorumseal.proofs.strict_json.values import check_name, cut_to_milliseconds
 from quorumseal.rules.calendar import BusinessCalendar, read_span
 from quorumseal.rules.policy_settings import PolicySettings
@@ -67,7 +66,7 @@ def _read_whole(fields: FieldReader) -> PolicyConfig:
         release_keys=tuple(map(_read_release_key, fields.objects("release_key")))
         if "release_key" in fields
         else (),
-        terms=replace(_read_terms(fields), drill="demo" in fields and fields.flag("demo")),
+        settings=replace(_read_settings(fields), drill="demo" in fields and fields.flag("demo")),
         expires=_parse(fields, "expires", _read_expiry) if "expires" in fields else None,
     )
 
@@ -135,7 +134,7 @@ def _read_lasts(fields: FieldReader, action: Action) -> timedelta | None:
     return lasts
 
 
-def _read_terms(whole: FieldReader) -> PolicySettings:
+def _read_settings(whole: FieldReader) -> PolicySettings:
     """Spell them as they are signed, so that their own reader judges them."""
     fields, signed = _table(whole, "settings"), PolicySettings().to_json()
     for name in ("deadline", "max_extensions", "break_glass_per_quarter"):
@@ -156,11 +155,11 @@ def _read_terms(whole: FieldReader) -> PolicySettings:
     calendar = _table(whole, "calendar")
     given = {name: calendar.value(name) for name in calendar.names()}
     calendar = FieldReader({**BusinessCalendar().to_json(), **given}, calendar.where)
-    terms = replace(
+    settings = replace(
         PolicySettings.read(FieldReader(signed, fields.where)), calendar=BusinessCalendar.read(calendar)
     )
     calendar.require_all_read()
-    return terms
+    return settings
 
 
 def _parse_names(fields: FieldReader, name: str) -> tuple[str, ...]:

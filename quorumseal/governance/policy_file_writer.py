@@ -21,7 +21,7 @@ organization = {organisation}
 {expires}
 # People who do not join; a machine can still ask in their name.
 without_keys = {without_keys}
-{drill}
+{demo}
 # Each person's roles.  All people also have the role "everyone".
 [people]
 {people}
@@ -56,13 +56,13 @@ threshold = {witness_threshold}
 # a deadline may also be in business days or hours, like "3bd" and "8bh".
 [settings]
 deadline = {deadline}
-max_extensions = {terms.max_extensions}
+max_extensions = {settings.max_extensions}
 # Roles that are invited one after another.
 approval_order = {turns}
 # A break-glass waits so long for a veto, and then needs a report.
 veto_window = {veto_window}
 report_within = {report_within}
-break_glass_per_quarter = {terms.break_glass_per_quarter}
+break_glass_per_quarter = {settings.break_glass_per_quarter}
 
 # Where provenance must say that a product was built from:
 # widget = "github.com/acme/widget"
@@ -87,13 +87,13 @@ break_glass_per_quarter = {terms.break_glass_per_quarter}
 
 
 def write_plan(plan: PolicyConfig) -> str:
-    terms = plan.terms
+    settings = plan.settings
     return _FILE.format(
         organisation=_toml(plan.organisation),
         expires=_expires(plan.expires),
         without_keys=_toml(plan.without_keys),
-        drill="# One person has all the keys, so verify refuses its releases.\ndemo = true\n"
-        if terms.drill
+        demo="# One person has all the keys, so verify refuses its releases.\ndemo = true\n"
+        if settings.drill
         else "",
         people=_lines(sorted(plan.people.items())),
         machines=_lines(sorted(plan.machines.items())),
@@ -103,14 +103,14 @@ def write_plan(plan: PolicyConfig) -> str:
         witness_threshold=plan.witness_threshold,
         rules="".join(f"\n[[rule]]\n{_lines(_rule_fields(rule))}" for rule in plan.rules),
         release_keys="".join(map(write_release_key, plan.release_keys)),
-        terms=terms,
-        deadline=_toml(write_span(terms.deadline)),
-        turns=_toml(terms.turns),
-        veto_window=_toml(write_span(terms.veto_window)),
-        report_within=_toml(write_span(terms.report_within)),
-        sources=_lines((each.product, each.repository) for each in terms.sources or ()),
-        jobs="".join(_job_tables(terms)),
-        calendar=_lines(terms.calendar.to_json().items()),
+        settings=settings,
+        deadline=_toml(write_span(settings.deadline)),
+        turns=_toml(settings.turns),
+        veto_window=_toml(write_span(settings.veto_window)),
+        report_within=_toml(write_span(settings.report_within)),
+        sources=_lines((each.product, each.repository) for each in settings.sources or ()),
+        jobs="".join(_job_tables(settings)),
+        calendar=_lines(settings.calendar.to_json().items()),
     )
 
 
@@ -120,13 +120,13 @@ def write_release_key(listed: ReleaseKey) -> str:
     return f"[[release_key]]\n{_lines(fields)}"
 
 
-def _job_tables(terms: PolicySettings) -> Iterator[str]:
-    for job in terms.jobs or ():
+def _job_tables(settings: PolicySettings) -> Iterator[str]:
+    for job in settings.jobs or ():
         yield f"[jobs.{_key(job.product)}]\n"
         signed = job.to_json()
         del signed["product"]
         yield _lines(("provider" if name == "forge" else name, value) for name, value in signed.items())
-    for host, accounts in groupby(terms.accounts or (), key=lambda each: each.host):
+    for host, accounts in groupby(settings.accounts or (), key=lambda each: each.host):
         yield f"[accounts.{_toml(host)}]\n{_lines((each.name, each.number) for each in accounts)}"
 
 

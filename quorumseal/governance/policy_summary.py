@@ -24,7 +24,7 @@ from quorumseal.governance.policy_context import Owners
 from quorumseal.kernel.policy import Action, Policy, Root
 from quorumseal.kernel.signers import Key, Signer
 from quorumseal.rules.notes import Unreadable
-from quorumseal.rules.policy_settings import PolicySettings, agent_keys_of, terms_of
+from quorumseal.rules.policy_settings import PolicySettings, agent_keys_of, settings_of
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.times import duration_text
 
@@ -43,8 +43,8 @@ _WITNESSING: Final = (
 
 def describe(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line]:
     """Leave out only the expiry, for the caller's headline, and people's keys, which each checks alone."""
-    terms = terms_of(policy)
-    holders = None if isinstance(terms, Unreadable) else terms.holders
+    settings = settings_of(policy)
+    holders = None if isinstance(settings, Unreadable) else settings.holders
     witnesses = [witness_owner(each.name) for each in policy.log.witnesses]
     return [
         ("people", ", ".join(_signer_text(each) for each in policy.signers if not each.machine)),
@@ -54,7 +54,7 @@ def describe(root: Root, policy: Policy, *, with_keys: bool = True) -> list[Line
             if each.machine
         ),
         *_rules(policy),
-        *_terms(terms),
+        *_settings(settings),
         *(("release key", release_key_text(each.key, each.products)) for each in policy.release_keys),
         *([("holders", holders_text(holders))] if holders else []),
         ("witnesses", f"{some_of(policy.log.threshold, witnesses)} {_WITNESSING}"),
@@ -96,18 +96,18 @@ def _rules(policy: Policy) -> Iterator[Line]:
         )
 
 
-def _terms(terms: PolicySettings | Unreadable) -> Iterator[Line]:
-    if isinstance(terms, Unreadable):
+def _settings(settings: PolicySettings | Unreadable) -> Iterator[Line]:
+    if isinstance(settings, Unreadable):
         yield "settings", "This version cannot read them. Upgrade Quorumseal to see the whole policy."
         return
-    extensions = count_text(terms.max_extensions, "extension")
-    yield "deadline", f"{span_text(terms.deadline)} ({calendar_text(terms.calendar)}); {extensions}"
-    if terms.turns:
-        yield "invited", ", then ".join(terms.turns)
-    veto, report = duration_text(terms.veto_window), duration_text(terms.report_within)
-    yield "break-glasses", f"{terms.break_glass_per_quarter} a quarter; {veto} to veto; {report} to report"
-    yield from (("source", source_text(each)) for each in terms.sources or ())
-    yield from (("job", job_text(each)) for each in terms.jobs or ())
-    yield from (("account", account_text(each)) for each in terms.accounts or ())
-    if terms.drill:
-        yield "drill", "one person has all the keys, so verify refuses its releases"
+    extensions = count_text(settings.max_extensions, "extension")
+    yield "deadline", f"{span_text(settings.deadline)} ({calendar_text(settings.calendar)}); {extensions}"
+    if settings.turns:
+        yield "invited", ", then ".join(settings.turns)
+    veto, report = duration_text(settings.veto_window), duration_text(settings.report_within)
+    yield "break-glasses", f"{settings.break_glass_per_quarter} a quarter; {veto} to veto; {report} to report"
+    yield from (("source", source_text(each)) for each in settings.sources or ())
+    yield from (("job", job_text(each)) for each in settings.jobs or ())
+    yield from (("account", account_text(each)) for each in settings.accounts or ())
+    if settings.drill:
+        yield "demo", "one person has all the keys, so verify refuses its releases"

@@ -24,7 +24,7 @@ from quorumseal.governance.satisfiability import check_plan
 from quorumseal.kernel.policy import Policy, Root
 from quorumseal.kernel.signers import Key, load_key
 from quorumseal.rules.log_store import MemoryStore
-from quorumseal.rules.policy_settings import agent_keys_of, is_drill, unblocks_of
+from quorumseal.rules.policy_settings import agent_keys_of, is_demo, unblocks_of
 from quorumseal.rules.proposals import Proposal, check_follows
 from quorumseal.terminal.times import time_text
 from quorumseal.terminal.untrusted_text import as_word
@@ -74,8 +74,8 @@ def check_change(proposal: Proposal, memory: PolicyContext, *, at: datetime) -> 
         if good_until.get(each.id, len(memory.heads)) > memory.heads.index(each.good_until):
             raise unsafe("The proposal would let a revoked key count for more than it does now")
     check_holders(state.root.organisation, state.policy, policy)
-    if is_drill(policy) != is_drill(state.policy):
-        raise unsafe("A drill stays a drill, and nothing else becomes one", "Found another organisation.")
+    if is_demo(policy) != is_demo(state.policy):
+        raise unsafe("A demo stays a demo, and nothing else becomes one", "Found another organization.")
     check_expiry(policy, at)
 
 

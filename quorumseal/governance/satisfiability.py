@@ -41,7 +41,7 @@ def check_plan(plan: PolicyConfig, *, is_founding: bool) -> None:
 
 def _check_jobs(plan: PolicyConfig) -> None:
     """The coordinator has the key of a job's machine, so that machine only asks for releases."""
-    accounts = plan.terms.accounts or ()
+    accounts = plan.settings.accounts or ()
     _check_known("[accounts]", [each.name for each in accounts], plan.people.keys(), "person")
     for (host, number), count in Counter((each.host, each.number) for each in accounts).items():
         if count > 1:
@@ -49,7 +49,7 @@ def _check_jobs(plan: PolicyConfig) -> None:
     releases = rules_for(Action.RELEASE, plan.rules)
     barred = {role for rule in plan.rules for role in (*rule.veto, *(need.role for need in rule.quorum))}
     barred |= {role for rule in plan.rules if rule not in releases for role in rule.requesters}
-    for job in plan.terms.jobs or ():
+    for job in plan.settings.jobs or ():
         _check_known(f"The job of {job.product}", [job.machine], plan.machines.keys(), "machine")
         roles = plan.machines[job.machine]
         next_step = "Give it a role of its own, among a release's requesters."
@@ -87,20 +87,22 @@ def _check_names(plan: PolicyConfig) -> None:
     roles = {EVERYONE}.union(*plan.roles_of.values())
     if ANYBODY in roles:
         raise mistake(f"A role called {ANYBODY} would look like {EVERYONE}")
-    _check_known("terms.turns", plan.terms.turns, roles, "role")
+    _check_known("settings.turns", plan.settings.turns, roles, "role")
     for rule in plan.rules:
         named = {*rule.requesters, *rule.veto, *(need.role for need in rule.quorum)}
         _check_known(f"The rule for {_about(rule)}", named, roles, "role")
     products = {product for rule in plan.rules for product in rule.products}
-    _check_known("[sources]", [each.product for each in plan.terms.sources or ()], products, "product")
+    _check_known("[sources]", [each.product for each in plan.settings.sources or ()], products, "product")
     ruled = Counter((rule.action, product) for rule in plan.rules for product in sorted(rule.products))
     for (action, product), count in ruled.items():
         if count > 1:
             raise mistake(f"There are {count} rules for a {action} of {product}")
     try:
-        ZoneInfo(plan.terms.calendar.zone)
+        ZoneInfo(plan.settings.calendar.zone)
     except (KeyError, ValueError, OSError):
-        raise mistake(f"calendar.zone: there is no time zone {visible(plan.terms.calendar.zone)}") from None
+        raise mistake(
+            f"calendar.zone: there is no time zone {visible(plan.settings.calendar.zone)}"
+        ) from None
 
 
 def _check_known(place: str, named: Iterable[str], known: Set[str], kind: str) -> None:

@@ -20,18 +20,18 @@ class ArtifactFile(Frozen):
     """A file that a consumer has hashed."""
 
     path: str
-    """With ``/`` between its parts: in the folder that the consumer names, or else as they typed it."""
+    """With ``/`` between its parts: in the directory that the consumer names, or else as they typed it."""
     sha256: bytes
-    in_folder: bool = False
+    in_directory: bool = False
 
 
 def match_files(request: Request, files: Sequence[ArtifactFile], *, renamed: bool) -> tuple[Subject, ...]:
-    """Return the artifact that each file is; refuse a folder that is not the whole release."""
+    """Return the artifact that each file is; refuse a directory that is not the whole release."""
     release = f"{request.product} {request.version}"
     artifacts = {each.name: each for each in request.artifacts if each.uri is None}
     require(bool(files), "artifact.missing", release=release, names=tuple(artifacts))
     matched = tuple(_match(file, artifacts, release, renamed=renamed) for file in files)
-    if any(file.in_folder for file in files):
+    if any(file.in_directory for file in files):
         missing = tuple(sorted(artifacts.keys() - {each.name for each in matched}))
         require(not missing, "artifact.missing", release=release, names=missing)
     return matched
@@ -43,7 +43,7 @@ def without_browser_marks(path: str) -> str:
 
 
 def _match(file: ArtifactFile, artifacts: Mapping[str, Subject], release: str, *, renamed: bool) -> Subject:
-    if file.in_folder:
+    if file.in_directory:
         called = artifacts.get(file.path)
     else:
         called = _find_by_path(file.path, artifacts) or _find_by_path(

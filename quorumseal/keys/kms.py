@@ -62,7 +62,7 @@ class KmsKey:
 
     def _ask(self, message: bytes) -> bytes:
         if self._child is None or self._child.poll() is not None:
-            # -P: no module of the present folder
+            # -P: no module of the present directory
             words = [sys.executable, "-P", "-m", "quorumseal.keys.kms_worker", self._address]
             self._child = Popen([*words, self.public.to_pem()], stdin=PIPE, stdout=PIPE, stderr=DEVNULL)  # noqa: S603 - our own
             self._end = weakref.finalize(self, _end_child, self._child)

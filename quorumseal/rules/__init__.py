@@ -4,7 +4,7 @@
 The coordinator decides by them, agents predict by them, and the audit compares with them.  Like the kernel,
 they are pure, and refuse with a code and facts.  Read in this order:
 
-What is signed    ``notes``, ``terms``, ``calendar``, ``attachments``, ``statements``, ``file_names``,
+What is signed    ``notes``, ``settings``, ``calendar``, ``attachments``, ``statements``, ``file_names``,
                   ``images``
 What is kept      ``history``, ``labels``, ``policies``, ``witnessing``, ``cases``, ``outcomes``
 What counts       ``declarations``, ``blocks``, and ``state``, which folds a log

@@ -55,7 +55,7 @@ Span: TypeAlias = Annotated[timedelta | BusinessDuration, text_format(read_span,
 
 
 class BusinessCalendar(JsonObject):
-    """When an organisation works.  It lists its own holidays, so all programs agree."""
+    """When an organization works.  It lists its own holidays, so all programs agree."""
 
     zone: str = "UTC"
     days: tuple[str, ...] = DAYS[:5]

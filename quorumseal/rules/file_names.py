@@ -16,7 +16,7 @@ from quorumseal.kernel.documents import Subject
 from quorumseal.unsafe_characters import is_invisible
 
 MAX_FILE_NAME_BYTES: Final = 255
-"""Of one folder or file, on the usual file systems."""
+"""Of one directory or file, on the usual file systems."""
 
 _FORBIDDEN: Final = frozenset(punctuation) - frozenset("!()+,-.=@^_~")
 """Windows forbids some.  By the others, a shell or rpmsign reads a name as code."""
@@ -26,19 +26,19 @@ _HIDES: Final = re.compile(r"\A[ .-]|[ .]\Z|  ")
 
 
 def check_artifact_names(artifacts: Sequence[Subject]) -> None:
-    """An image lies in no folder, so its platforms may be named below it."""
+    """An image lies in no directory, so its platforms may be named below it."""
     check_names([each.name for each in artifacts if not each.uri])
     for image in (each for each in artifacts if each.uri):
         check_names([image.name])
 
 
 def check_names(paths: Sequence[str]) -> None:
-    """Refuse a name that misleads, and two that cannot lie in one folder."""
+    """Refuse a name that misleads, and two that cannot lie in one directory."""
     for path in paths:
         for part in path.split("/"):
             _check_part(part, path)
     folded = [normalize("NFC", path.casefold()) for path in paths]
-    taken = {folder for path in folded for folder in accumulate(path.split("/")[:-1], "{}/{}".format)}
+    taken = {directory for path in folded for directory in accumulate(path.split("/")[:-1], "{}/{}".format)}
     for path, name in zip(paths, folded, strict=True):
         require(name not in taken, "request.name_twice", name=path)
         taken.add(name)

@@ -51,7 +51,7 @@ def keys_of(owner: str, policy: Policy, root: Root) -> frozenset[str]:
 
 
 def listed_keys(policy: Policy, root: Root) -> frozenset[str]:
-    """Return the ids of all keys that a policy, its terms or its root list."""
+    """Return the ids of all keys that a policy, its settings or its root list."""
     agents = (each.key for each in agent_keys_of(policy))
     return frozenset(key.id for key in (*policy.keys, *root.keys, *agents))
 
@@ -96,7 +96,7 @@ def add_block(
         own = (listed for each in policy.signers if each.name == owner for listed in each.keys)
         if all(each.id in blocked or each.is_passkey for each in own):
             blocked |= block.keys & _agent_keys(owner, policy)
-    # An invitation enrols keys in the owner's name, so no thief may get one by their word alone.
+    # An invitation enrolls keys in the owner's name, so no thief may get one by their word alone.
     elif all(len(names - {owner}) >= MIN_BLOCKERS for names in against.values()):
         vote = replace(vote, invitation=block.invitation)
     return (*votes, vote), frozenset(blocked)

@@ -17,12 +17,12 @@ class StoredEntry(Frozen):
     """An entry in a store."""
 
     position: int
-    """From 0 on, through all logs of the organisation."""
+    """From 0 on, through all logs of the organization."""
     entry: Entry
 
 
 class StoredLog(Frozen):
-    """One of an organisation's logs, as far as a store has it."""
+    """One of an organization's logs, as far as a store has it."""
 
     origin: str
     first: int

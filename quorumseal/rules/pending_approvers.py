@@ -37,9 +37,9 @@ def whose_turn(case: CeremonyState, state: LogState) -> Mapping[str, tuple[str, 
     """Return who is invited now, for each role of the quorum.  Only a plain release goes by turns."""
     seats = tally_of(case.ceremony, state.blocked).seats
     awaited = {each.role: () if case.ending else each.awaited for each in seats}
-    if case.request.action is not Action.RELEASE or isinstance(state.terms, Unreadable):
+    if case.request.action is not Action.RELEASE or isinstance(state.settings, Unreadable):
         return awaited  # Turns only delay invitations, so inviting everybody at once grants nothing.
-    turns = state.terms.turns
+    turns = state.settings.turns
     short = {each.role for each in seats if each.awaited and len(each.signers) < each.threshold}
     first = next((index for index, role in enumerate(turns) if role in short), len(turns))
     return awaited | {role: () for role in turns[first + 1 :] if role in awaited and role != turns[first]}

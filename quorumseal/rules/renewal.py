@@ -27,7 +27,7 @@ from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.notes import DecisionNotes, RequestNotes, decision_notes, require_readable
 from quorumseal.rules.outcomes import is_listed
 from quorumseal.rules.pending_approvers import whose_turn
-from quorumseal.rules.policy_settings import PolicySettings, require_terms, terms_of
+from quorumseal.rules.policy_settings import PolicySettings, require_settings, settings_of
 from quorumseal.rules.state import LogState
 from quorumseal.rules.validity import find_void_keys, needs_any_of
 
@@ -107,8 +107,8 @@ def is_resumable(
 
 def is_from_job(case: CeremonyState) -> bool:
     """Return whether the coordinator signed a request for a CI job, and therefore resumes it by itself."""
-    terms = terms_of(case.ceremony.policy)
-    return isinstance(terms, PolicySettings) and case.request.signer in terms.job_machines
+    settings = settings_of(case.ceremony.policy)
+    return isinstance(settings, PolicySettings) and case.request.signer in settings.job_machines
 
 
 def find_predecessors(case: CeremonyState, cases: Sequence[CeremonyState]) -> list[CeremonyState]:
@@ -149,7 +149,7 @@ def find_original_approval(
             if isinstance(approval, Approval) and signed.key == key and not key.is_passkey and is_reviewed:
                 # The approver's agent compared the provenance with the source that the earlier policy named.
                 old, new = earlier.ceremony.policy, case.ceremony.policy
-                has_same_source = require_terms(old).source_of(product) == require_terms(new).source_of(
+                has_same_source = require_settings(old).source_of(product) == require_settings(new).source_of(
                     product
                 )
                 require(has_same_source, "decision.renewal", cause="source")

@@ -49,7 +49,7 @@ def reading(path: str) -> Iterator[None]:
     except OSError as error:
         reason = f"{as_word(path)} cannot be read: {error.strerror}"
         raise UserFacingError(
-            "usage.file", reason, "Check the name, and the folder that you are in."
+            "usage.file", reason, "Check the name, and the directory that you are in."
         ) from None
 
 
@@ -85,11 +85,11 @@ def _drafting(path: str, put: Callable[[str, str], None], *, mode: int) -> Itera
                 os.fsync(file.fileno())
             put(draft, path)
         with suppress(OSError):  # not every file system can
-            folder = os.open(os.path.dirname(path) or ".", os.O_RDONLY)
+            directory = os.open(os.path.dirname(path) or ".", os.O_RDONLY)
             try:
-                os.fsync(folder)
+                os.fsync(directory)
             finally:
-                os.close(folder)
+                os.close(directory)
     finally:
         with suppress(OSError):
             os.remove(draft)
@@ -109,7 +109,7 @@ def _writing(path: str) -> Iterator[None]:
         yield
     except OSError as error:
         reason = f"{as_word(path)} cannot be written: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Check that you may write in its folder.") from None
+        raise UserFacingError("usage.file", reason, "Check that you may write in its directory.") from None
 
 
 def _copy_access(old: os.stat_result, path: str) -> None:

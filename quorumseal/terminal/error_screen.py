@@ -39,15 +39,15 @@ def fact_text(name: str, fact: Fact) -> str:
             return as_word(str(fact)) if name in _FILE_NAMES else visible(str(fact))
 
 
-def draw_refusal(refusal: UserFacingError) -> None:
+def draw_error(error: UserFacingError) -> None:
     """Write to standard error, so that no script takes it for an answer."""
     screen = Screen(sys.stderr)
     screen.say(
-        Severity.UNKNOWN if exit_code_of(refusal.code) is ExitCode.CANNOT_TELL else Severity.ALARM,
-        f"{refusal}.",
+        Severity.UNKNOWN if exit_code_of(error.code) is ExitCode.CANNOT_TELL else Severity.ALARM,
+        f"{error}.",
     )
-    for warning in refusal.warnings:
+    for warning in error.warnings:
         screen.say(Severity.WARNING, warning, indent=GAP)
-    screen.add(f"{refusal.next_step} [{refusal.code}]")
-    if refusal.command:
-        screen.command("", refusal.command)
+    screen.add(f"{error.next_step} [{error.code}]")
+    if error.command:
+        screen.command("", error.command)

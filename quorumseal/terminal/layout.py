@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The width and colours of an output; wrapped lines and aligned lists."""
+"""The width and colors of an output; wrapped lines and aligned lists."""
 
 import os
 import re
@@ -23,29 +23,29 @@ _SIGNS: Final = {
     Severity.FACT: ("·", "2"),
     Severity.WAITING: ("○", "34"),
 }
-"""Each with its colour."""
+"""Each with its color."""
 
 
 class OutputStyle(Frozen):
-    """The width and colours of one output."""
+    """The width and colors of one output."""
 
     width: int = PLAIN_WIDTH
-    colour: bool = False
+    color: bool = False
 
     def mark(self, mark: Severity) -> str:
         return self.tint(*_SIGNS[mark])
 
-    def tint(self, text: str, colour: str | None) -> str:
-        return f"\x1b[{colour}m{text}\x1b[0m" if self.colour and colour else text
+    def tint(self, text: str, color: str | None) -> str:
+        return f"\x1b[{color}m{text}\x1b[0m" if self.color and color else text
 
 
 def look_of(stream: TextIO, environment: Mapping[str, str]) -> OutputStyle:
-    """Return the look for a stream; no colours without a terminal or with ``NO_COLOR`` (no-color.org)."""
+    """Return the look for a stream; no colors without a terminal or with ``NO_COLOR`` (no-color.org)."""
     on_terminal = stream.isatty()
     dumb = environment.get("TERM", "") == "dumb"
     return OutputStyle(
         width=_width(stream, environment) if on_terminal else PLAIN_WIDTH,
-        colour=on_terminal and not dumb and not environment.get("NO_COLOR"),
+        color=on_terminal and not dumb and not environment.get("NO_COLOR"),
     )
 
 

@@ -176,8 +176,8 @@ def stale_signatures_text(record: ReleaseRecord, policy: Policy) -> str | None:
     """Return what publishers must do for those who check a stopped release by its release key."""
     if not any(record.product in each.products for each in policy.release_keys):
         return None
-    folder = f"{record.product}@{record.version}.signatures"
-    return f"gpg and other tools do not hear of this. Take {folder} off your downloads and mirrors."
+    directory = f"{record.product}@{record.version}.signatures"
+    return f"gpg and other tools do not hear of this. Take {directory} off your downloads and mirrors."
 
 
 def status_command(viewer: Viewer) -> tuple[str, str]:

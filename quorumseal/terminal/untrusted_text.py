@@ -3,7 +3,7 @@
 
 An unreadable character becomes its code point, ``⟨U+202E⟩``.  Notes about the text have the same brackets,
 which the text cannot contain: ``⟨mixed scripts: Cyrillic, Latin⟩`` after a word, ``⟨right-to-left⟩ … ⟨end⟩``
-around text that would reorder its neighbours, ``⟨… 12 more characters⟩``.
+around text that would reorder its neighbors, ``⟨… 12 more characters⟩``.
 """
 
 import os

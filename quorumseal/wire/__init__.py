@@ -1,9 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How agents reach the coordinator: a ``link`` is a ``connection`` over gRPC, or carried ``parcels``.
+"""How agents reach the coordinator: a ``link`` is a ``connection`` over gRPC, or carried ``transfers``.
 
 ``channels`` finds the address that serves; ``call_tokens`` and ``invitations`` say who calls; ``messages``
-and ``refusals`` are read as hostile on both sides; an ``allowance`` bounds the time of a command.  None is
-imported here, so that parcels need no gRPC.
+and ``errors`` are read as hostile on both sides; an ``allowance`` bounds the time of a command.  None is
+imported here, so that transfers need no gRPC.
 """
 
 import os

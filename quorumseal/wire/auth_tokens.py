@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The token by which a coordinator knows its caller.
 
-An agent key signs the organisation's name and an instant at most an hour ahead.  The signed text can be
+An agent key signs the organization's name and an instant at most an hour ahead.  The signed text can be
 neither a cosignature nor an envelope, and the coordinator chooses nothing in it.  So a thief of a token can
 use it until it ends, and cannot have anything else signed.
 """

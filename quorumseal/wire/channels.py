@@ -15,10 +15,10 @@ from quorumseal.proofs.signatures.keys import PrivateKey
 from quorumseal.version import VERSION
 from quorumseal.wire.auth_tokens import CALL_HEADER, TOKEN_RENEWED_AFTER, VERSION_HEADER, AuthToken
 from quorumseal.wire.errors import (
+    ERROR_TRAILER,
     PASSING_CODES,
-    REFUSAL_TRAILER,
     STOPPING_CODES,
-    read_refusal,
+    read_error,
 )
 from quorumseal.wire.invitations import SERVER_NAME, read_addresses
 from quorumseal.wire.messages import SERVICE
@@ -30,7 +30,7 @@ MAX_ANSWER_BYTES: Final = 32 << 20
 _MIN_PAUSE_SECONDS, _MAX_PAUSE_SECONDS = 0.05, 1.0
 _OPTIONS: Final = (
     ("grpc.max_receive_message_length", MAX_ANSWER_BYTES),
-    ("grpc.enable_retries", 0),  # only we know which refusals pass
+    ("grpc.enable_retries", 0),  # only we know which errors pass
     ("grpc.enable_http_proxy", 0),
     ("grpc.service_config_disable_resolution", 1),  # no record in the DNS sets options
     ("grpc.use_local_subchannel_pool", 1),  # a new link does not inherit another's wait to reconnect
@@ -71,7 +71,7 @@ class ChannelPool:
         allowance: CoordinatorTimeBudget,
     ) -> None:
         """A job has no ``key``: in its place stands its whole header."""
-        self._address, self._organisation, self._key, self._patience = address, organisation, key, patience
+        self._address, self._organization, self._key, self._patience = address, organisation, key, patience
         self._channels = [_open_channel(each, certificate_pem) for each in read_addresses(address)]
         self.allowance, self._current = allowance, 0
         self._token: AuthToken | None = None
@@ -133,16 +133,16 @@ class ChannelPool:
             return self._key
         at, token = datetime.now(UTC), self._token
         if token is None or not timedelta(0) <= at - token.signed_at < TOKEN_RENEWED_AFTER:
-            self._token = token = AuthToken.make(self._organisation, self._key, at=at)
+            self._token = token = AuthToken.make(self._organization, self._key, at=at)
         return str(token)
 
 
 def _read_error(error: grpc.RpcError) -> Exception:
     trailers: Any = error.trailing_metadata() or ()  # its stub does not know that these are pairs
     for name, value in trailers:
-        if name == REFUSAL_TRAILER:
-            refusal = read_refusal(value)
-            return _NoAnswerError(refusal.code) if refusal.code in PASSING_CODES | STOPPING_CODES else refusal
+        if name == ERROR_TRAILER:
+            failure = read_error(value)
+            return _NoAnswerError(failure.code) if failure.code in PASSING_CODES | STOPPING_CODES else failure
     details = error.details() or ""
     if error.code() is grpc.StatusCode.DEADLINE_EXCEEDED:
         return _NoAnswerError("slow")

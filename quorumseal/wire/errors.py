@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A refusal travels as a code and facts, never as prose: the machine that shows it has the words."""
+"""An error travels as a code and facts, never as prose: the machine that shows it has the words."""
 
 import re
 from datetime import datetime
@@ -12,8 +12,8 @@ from quorumseal.proofs.strict_json.document import MAX_INTEGER
 from quorumseal.proofs.strict_json.values import instant_text, read_instant
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 
-REFUSAL_TRAILER: Final = "quorumseal-refusal-bin"
-MAX_REFUSAL_BYTES: Final = 4096
+ERROR_TRAILER: Final = "quorumseal-refusal-bin"
+MAX_ERROR_BYTES: Final = 4096
 """gRPC drops trailers of twice that."""
 MAX_FACTS: Final = 8
 MAX_TEXTS_PER_FACT: Final = 16
@@ -38,7 +38,7 @@ _FACT_NAME: Final = re.compile(r"[a-z_]{1,24}")
 _WORD: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:/@+~-]{0,127}")
 """A name, version or digest.  It has no space, so a coordinator puts no sentence or command on a screen."""
 _FAMILIES: Final = re.compile(
-    r"add_on|attachment|block|break_glass|caller|ceremony|cosignature|decision|enrolment|extension|hold"
+    r"add_on|attachment|block|break_glass|caller|ceremony|cosignature|decision|enrollment|extension|hold"
     r"|invitation|job|limit|message|proposal|reminder|report|request|statement"
 )
 _CODES: Final = frozenset(
@@ -58,20 +58,20 @@ _CODES: Final = frozenset(
 """What a coordinator may say.  A revocation or a fork only one's own machine finds out."""
 
 
-def write_refusal(refusal: QuorumsealError) -> bytes:
+def write_error(error: QuorumsealError) -> bytes:
     """Return the code, and those facts that a caller would take."""
-    message = wire.Refusal(code=refusal.code)
-    for name, fact in list(refusal.facts.items())[:MAX_FACTS]:
+    message = wire.Refusal(code=error.code)
+    for name, fact in list(error.facts.items())[:MAX_FACTS]:
         written = _write_fact(fact)
         if _read_fact(written) is not None:
             message.facts[name].CopyFrom(written)
-            if message.ByteSize() > MAX_REFUSAL_BYTES:
+            if message.ByteSize() > MAX_ERROR_BYTES:
                 del message.facts[name]
     return message.SerializeToString()
 
 
-def read_refusal(data: bytes) -> CoordinatorError:
-    """Return a refusal that a coordinator may make, with those facts that are plain words and numbers."""
+def read_error(data: bytes) -> CoordinatorError:
+    """Return an error that a coordinator may make, with those facts that are plain words and numbers."""
     try:
         message = wire.Refusal.FromString(data)
     except DecodeError:

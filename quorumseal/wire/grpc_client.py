@@ -8,7 +8,7 @@ from typing import Final, TypeVar
 
 from google.protobuf.message import DecodeError, Message
 
-from quorumseal.cli.command_table import FOLDERS_BESIDE
+from quorumseal.cli.command_table import DIRECTORIES_BESIDE
 from quorumseal.errors import FormatError, QuorumsealError, require
 from quorumseal.kernel.signers import MAX_SIGNERS
 from quorumseal.kernel.statements import Approval, Rejection, Request
@@ -132,7 +132,7 @@ class GrpcTransport:
             proposals = at_most(MAX_PROPOSALS, answer.proposals)
             return PendingPolicyChanges(
                 proposals=tuple(read_object(each, Proposal) for each in proposals),
-                enrolments=tuple(map(read_envelope, at_most(2 * MAX_SIGNERS, answer.enrolments))),
+                enrollments=tuple(map(read_envelope, at_most(2 * MAX_SIGNERS, answer.enrollments))),
                 invited=tuple(map(check_name, at_most(2 * MAX_SIGNERS, answer.invited))),
             )
 
@@ -143,8 +143,8 @@ class GrpcTransport:
     def needs_signing_key(self) -> bool:
         return self._call(wire.GetInvitationRequest(), wire.GetInvitationResponse).needs_signing_key
 
-    def enroll(self, enrolment: Envelope) -> None:
-        self._call(wire.EnrollRequest(enrolment=write_envelope(enrolment)), wire.EnrollResponse)
+    def enroll(self, enrollment: Envelope) -> None:
+        self._call(wire.EnrollRequest(enrollment=write_envelope(enrollment)), wire.EnrollResponse)
 
     def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
         request = wire.CallAddOnRequest(add_on=add_on, message=message, wait_seconds=wait_seconds)
@@ -203,21 +203,21 @@ def fetch_certificate(listed: str, fingerprint: bytes) -> bytes | None:
     """Return the certificate that a fingerprint names; without one, a public authority vouches."""
     if not fingerprint:
         return None
-    refusal = QuorumsealError("coordinator.unreachable", address=listed, cause="closed")
+    error = QuorumsealError("coordinator.unreachable", address=listed, cause="closed")
     addresses = read_addresses(listed)
     for address in addresses:
         shown = _find_certificate(address, min(CALL_SECONDS, COMMAND_SECONDS / len(addresses)))
         if shown is not None and certificate_fingerprint(shown) == fingerprint:
             return shown
         if shown is not None:
-            refusal = QuorumsealError("coordinator.other_certificate", address=address)
-    raise refusal
+            error = QuorumsealError("coordinator.other_certificate", address=address)
+    raise error
 
 
 def _check_beside(path: str) -> str:
-    """Only into the folders of add-ons: else a coordinator could write over a bundle, or an artifact."""
+    """Only into the directories of add-ons: else a coordinator could write over a bundle, or an artifact."""
     add_on, _, name = path.partition("/")
-    require(add_on in FOLDERS_BESIDE, "coordinator.answer")
+    require(add_on in DIRECTORIES_BESIDE, "coordinator.answer")
     return f"{add_on}/{check_artifact_name(name)}"
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A parcel is a file that somebody carries: to an air-gapped signer and back, to an auditor, to a restore.
+"""A transfer file is a file that somebody carries: to an air-gapped signer and back, to an auditor, to a restore.
 
 It has one item on each line, so a log of any length is read in little memory.  It imports no gRPC.
 """
@@ -33,10 +33,10 @@ MAX_FORK_LEAVES: Final = 500_000
 
 
 class SignedItem(Frozen):
-    """A statement, or an enrolment."""
+    """A statement, or an enrollment."""
 
     envelope: Envelope
-    is_enrolment: bool = False
+    is_enrollment: bool = False
 
 
 class CosignedCheckpoint(JsonObject):
@@ -79,7 +79,7 @@ def check_fork_proof(
     raise ProofError("nothing proves that these checkpoints contradict each other")
 
 
-def write_parcel(path: str, items: Iterable[Item]) -> None:
+def write_transfer_file(path: str, items: Iterable[Item]) -> None:
     """Write the whole file, or leave the one that was there."""
     with creating_file(path, replace=True) as file:
         file.write(FIRST_LINE)
@@ -88,17 +88,17 @@ def write_parcel(path: str, items: Iterable[Item]) -> None:
         file.write(_LAST_LINE)
 
 
-def is_parcel(path: str) -> bool:
+def is_transfer_file(path: str) -> bool:
     with open_plain_file(path) as file:
         return file.read(len(FIRST_LINE)) == FIRST_LINE
 
 
-def read_parcel(path: str) -> Iterator[Item]:
+def read_transfer_file(path: str) -> Iterator[Item]:
     """Yield the items, unverified; refuse a file that is cut short."""
     with open_plain_file(path) as raw, BufferedReader(raw) as file:
         if file.readline(len(FIRST_LINE)) != FIRST_LINE:
             reason = f"{as_word(path)} was not written by fetch --log or --out of this version"
-            raise UserFacingError("parcel.unknown", reason, "Check the name of the file.")
+            raise UserFacingError("transfer.unknown", reason, "Check the name of the file.")
         while (line := file.readline(_MAX_LINE_BYTES)) != _LAST_LINE:
             try:
                 fields = FieldReader(read_json(line, max_bytes=_MAX_LINE_BYTES - 1))
@@ -113,19 +113,19 @@ def read_parcel(path: str) -> Iterator[Item]:
 
 def _damaged(path: str) -> UserFacingError:
     reason = f"{as_word(path)} is damaged or cut short"
-    return UserFacingError("parcel.damaged", reason, "Copy it again from where it was made.")
+    return UserFacingError("transfer.damaged", reason, "Copy it again from where it was made.")
 
 
 def _write_item(item: Item) -> dict[str, JsonValue]:
     if isinstance(item, SignedItem):
-        return {"item": "enrolment" if item.is_enrolment else "statement", **item.envelope.to_json()}
+        return {"item": "enrollment" if item.is_enrollment else "statement", **item.envelope.to_json()}
     return {"item": next(name for name, kind in _KINDS.items() if isinstance(item, kind)), **item.to_json()}
 
 
 def _read_item(fields: FieldReader) -> Item:
     name = fields.text("item")
-    if name in ("statement", "enrolment"):
-        return SignedItem(envelope=Envelope.read(fields), is_enrolment=name == "enrolment")
+    if name in ("statement", "enrollment"):
+        return SignedItem(envelope=Envelope.read(fields), is_enrollment=name == "enrollment")
     if name not in _KINDS:
         raise FormatError("this kind of item is unknown")
     return _KINDS[name].read(fields)

@@ -58,7 +58,7 @@ class PendingPolicyChanges(Frozen):
     """What is not yet policy."""
 
     proposals: tuple[Proposal, ...]
-    enrolments: tuple[Envelope, ...]
+    enrollments: tuple[Envelope, ...]
     """Those whose keys no policy has listed."""
     invited: tuple[str, ...]
     """Who has not yet enrolled."""
@@ -109,7 +109,7 @@ class Transport(Protocol):
 
     def put_proposal(self, proposal: Proposal) -> None: ...
 
-    def enroll(self, enrolment: Envelope) -> None: ...
+    def enroll(self, enrollment: Envelope) -> None: ...
 
     def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:
         """Return the answer of an add-on's service; nothing if it has none in time."""

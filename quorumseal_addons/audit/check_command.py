@@ -73,9 +73,9 @@ def run(arguments: Namespace) -> int:
     return code
 
 
-def _check_pack(audit: AuditContext, folder: str) -> tuple[list[str], AuditSummary | None]:
+def _check_pack(audit: AuditContext, directory: str) -> tuple[list[str], AuditSummary | None]:
     """A pack is judged by its own period.  Return its summary too, unless another period is asked about."""
-    own = AuditContext(audit.replay, read_manifest(folder).period)
+    own = AuditContext(audit.replay, read_manifest(directory).period)
     judge_forks(own, audit.replay.forks, "this copy")
-    defects, summary = find_defects(own, folder)
+    defects, summary = find_defects(own, directory)
     return defects, summary if own.period == audit.period else None

@@ -31,7 +31,7 @@ from quorumseal_addons.audit.queries.summary import AuditSummary, summary_json, 
 from quorumseal_addons.audit.screens import draw_reach
 
 ABOUT: Final = """\
-Writes an audit pack into a new folder: the whole log and, for the period, what
+Writes an audit pack into a new directory: the whole log and, for the period, what
 people wrote and found, bundles, records, tables and pages.  Whoever has a
 trust file can check it offline.  It may name open holes: share it with care.
 
@@ -40,7 +40,7 @@ With --entries or --follow it writes entries as lines of JSON instead."""
 
 def add_arguments(parser: ArgumentParser) -> None:
     what = parser.add_argument_group("a pack")
-    what.add_argument("folder", nargs="?", metavar="FOLDER", help="where to write it")
+    what.add_argument("directory", nargs="?", metavar="DIRECTORY", help="where to write it")
     what.add_argument("--sample", metavar="SEED", help="add a sample, drawn by this seed")
     lines = parser.add_argument_group("lines of JSON")
     lines.add_argument("--entries", action="store_true", help="write what there is")
@@ -59,14 +59,16 @@ def _read_position(text: str) -> int:
 
 def run(arguments: Namespace) -> int:
     source, wants_lines = LogSource.of(arguments), arguments.entries or arguments.follow
-    if wants_lines == (arguments.folder is not None):
+    if wants_lines == (arguments.directory is not None):
         reason = "audit export writes either a pack or lines of JSON"
-        raise UserFacingError("usage.arguments", reason, "Name a new folder, or add --entries or --follow.")
+        raise UserFacingError(
+            "usage.arguments", reason, "Name a new directory, or add --entries or --follow."
+        )
     if wants_lines:
         return _stream(source, arguments)
-    folder: str = arguments.folder
-    if os.path.lexists(folder):
-        raise UserFacingError("usage.file", f"{as_word(folder)} exists already", "Name a new folder.")
+    directory: str = arguments.directory
+    if os.path.lexists(directory):
+        raise UserFacingError("usage.file", f"{as_word(directory)} exists already", "Name a new directory.")
     seed = arguments.sample
     if seed is not None and not seed.isprintable():
         raise UserFacingError("usage.arguments", "A seed is one line of text", "Write it plainly.")
@@ -75,15 +77,17 @@ def run(arguments: Namespace) -> int:
         # Whoever checks a pack has only the pack, so it says nothing that rests on other files, or on today.
         packed = AuditContext(audit.replay, audit.period, audit.fetch)
         judge_forks(packed, audit.forks.values(), "this copy")
-        summary = _write(packed, None if seed is None else SampleSpec(seed=seed, size=arguments.size), folder)
+        summary = _write(
+            packed, None if seed is None else SampleSpec(seed=seed, size=arguments.size), directory
+        )
         packed.doubts += audit.doubts
         packed.doubts += [
             f"Not in the pack: {each.says}" for each in audit.breaches if each not in packed.breaches
         ]
         if arguments.json:
-            print_json({"done": True, "folder": folder, **summary_json(summary, packed)})
+            print_json({"done": True, "directory": directory, **summary_json(summary, packed)})
         else:
-            _draw(Screen(sys.stdout), summary, packed, folder, source)
+            _draw(Screen(sys.stdout), summary, packed, directory, source)
     return ExitCode.DONE
 
 
@@ -114,35 +118,37 @@ def _check_position(position: int, size: int) -> None:
         raise UserFacingError("usage.arguments", reason, next_step)
 
 
-def _write(audit: AuditContext, sample: SampleSpec | None, folder: str) -> AuditSummary:
+def _write(audit: AuditContext, sample: SampleSpec | None, directory: str) -> AuditSummary:
     """The pack appears whole or not at all, and only its owner can read it."""
     try:
-        with TemporaryDirectory(prefix=".quorumseal-", dir=Path(folder).absolute().parent) as drafts:
+        with TemporaryDirectory(prefix=".quorumseal-", dir=Path(directory).absolute().parent) as drafts:
             (draft := Path(drafts, "pack")).mkdir(mode=0o700)
             summary = write_pack(audit, sample, draft)
-            draft.rename(folder)
+            draft.rename(directory)
     except OSError as error:
-        reason = f"{as_word(folder)} cannot be written: {error.strerror}"
+        reason = f"{as_word(directory)} cannot be written: {error.strerror}"
         raise UserFacingError(
             "usage.file", reason, "Check that you may write there, and have room."
         ) from None
     return summary
 
 
-def _draw(screen: Screen, summary: AuditSummary, audit: AuditContext, folder: str, source: LogSource) -> None:
+def _draw(
+    screen: Screen, summary: AuditSummary, audit: AuditContext, directory: str, source: LogSource
+) -> None:
     screen.say(
         Severity.FACT,
-        f"Wrote {as_word(folder)}: {count_text(summary.releases, 'release')} {audit.period.text}",
+        f"Wrote {as_word(directory)}: {count_text(summary.releases, 'release')} {audit.period.text}",
     )
     screen.say(*verdict_of(summary, audit))
     if audit.forks:
         screen.say(
             Severity.ALARM,
-            f"{as_word(str(Path(folder, FORKS)))} proves a fork to anybody with a copy of the log",
+            f"{as_word(str(Path(directory, FORKS)))} proves a fork to anybody with a copy of the log",
         )
     draw_reach(screen, audit, at=datetime.now(UTC))
     screen.line()
-    if (start := Path(folder, PAGES, "index.html")).exists():
+    if (start := Path(directory, PAGES, "index.html")).exists():
         screen.command("Read it in a browser:", as_word(str(start)))
-    own = LogSource(copy=folder, trust=source.trust, home=source.home, period=Period())
+    own = LogSource(copy=directory, trust=source.trust, home=source.home, period=Period())
     screen.command("Check it; others add their own --trust:", own.command("check"))

@@ -34,8 +34,8 @@ def follow_log(host: AgentHost, position: int) -> None:
             with host.log(wait_seconds=wait) as (_, history):
                 position = write_entries(host.entries(position), position, history)
             wait, is_away = _WAIT_SECONDS, False
-        except QuorumsealError as refusal:
-            if refusal.code != "coordinator.unreachable":
+        except QuorumsealError as error:
+            if error.code != "coordinator.unreachable":
                 raise
             if not is_away:
                 Screen(sys.stderr).say(Severity.UNKNOWN, "The coordinator does not answer. Trying on.")

@@ -12,7 +12,7 @@ from quorumseal.consumer.trust_context import read_trust_file
 from quorumseal.errors import ExitCode, QuorumsealError, UserFacingError, exit_code_of
 from quorumseal.frozen import Frozen, instant_text
 from quorumseal.terminal.untrusted_text import as_word
-from quorumseal.wire.transfer_files import Item, SplitViewProof, is_parcel, read_parcel
+from quorumseal.wire.transfer_files import Item, SplitViewProof, is_transfer_file, read_transfer_file
 from quorumseal.wire.transport import LogPage
 from quorumseal_addons.audit.log_verification.consistency import compare_copy, compare_document, judge_forks
 from quorumseal_addons.audit.log_verification.context import AuditContext
@@ -27,7 +27,7 @@ class LogSource(Frozen):
     """What the options say about the log and the period."""
 
     copy: str | None
-    """A pack or a parcel; None for the agent's replica."""
+    """A pack or a transfer file; None for the agent's replica."""
     trust: str | None
     home: str | None
     period: Period
@@ -100,12 +100,12 @@ def _catch_up(host: AgentHost) -> QuorumsealError | None:
     try:
         with host.log():
             return None
-    except QuorumsealError as refusal:
+    except QuorumsealError as error:
         try:
             next(host.copy(), None)
         except QuorumsealError:
-            raise refusal from None
-        return refusal
+            raise error from None
+        return error
 
 
 def _record_trouble(audit: AuditContext, trouble: QuorumsealError) -> None:
@@ -132,7 +132,7 @@ def _find_pin(source: LogSource, arguments: Namespace) -> str:
 
 
 def _read(path: str) -> Iterator[Item]:
-    return read_pack(path) if Path(path).is_dir() else read_parcel(path)
+    return read_pack(path) if Path(path).is_dir() else read_transfer_file(path)
 
 
 @contextmanager
@@ -142,12 +142,12 @@ def _replay(items: Iterable[Item], name: str, pinned: str) -> Iterator[Replay]:
             replay = Replay(items, store, at=datetime.now(UTC))
         except UserFacingError:
             raise
-        except QuorumsealError as refusal:
+        except QuorumsealError as error:
             reason = f"{name} holds no log that an agent would have kept: it was changed, or made up"
-            clock = "Check this machine's clock. " if refusal.code == "log.time" else ""
-            raise UserFacingError(refusal.code, reason, f"{clock}Ask another member for a copy.") from None
+            clock = "Check this machine's clock. " if error.code == "log.time" else ""
+            raise UserFacingError(error.code, reason, f"{clock}Ask another member for a copy.") from None
         if pinned not in replay.state.signed.root_digests:
-            reason = f"{name} is of another organisation, or ends before the root that you trust"
+            reason = f"{name} is of another organization, or ends before the root that you trust"
             raise UserFacingError(
                 "root.not_pinned", reason, "Check the trust file, and ask for a newer copy."
             )
@@ -159,7 +159,7 @@ def compare_with(audit: AuditContext, paths: Sequence[str]) -> bool:
     before = len(audit.breaches), len(audit.doubts)
     for path in paths:
         name = as_word(path)
-        if not Path(path).is_dir() and not is_parcel(path):
+        if not Path(path).is_dir() and not is_transfer_file(path):
             compare_document(audit, path)
         elif any(isinstance(item, LogPage) for item in _read(path)):
             with _replay(_read(path), name, audit.state.signed.root_digests[0]) as other:

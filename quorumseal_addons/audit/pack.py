@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An audit pack is a folder: the log, and what follows from it for one period.
+"""An audit pack is a directory: the log, and what follows from it for one period.
 
 Nobody signs it.  To check one is to make it again from its own log, and to compare every byte.
 """
@@ -23,7 +23,7 @@ from quorumseal.rules.publication import bundle_name, make_bundle
 from quorumseal.system.files import open_plain_file, read_bytes, reading
 from quorumseal.terminal.screen import count_meter
 from quorumseal.terminal.untrusted_text import as_word
-from quorumseal.wire.transfer_files import Item, read_parcel, write_parcel
+from quorumseal.wire.transfer_files import Item, read_transfer_file, write_transfer_file
 from quorumseal_addons.audit.log_verification.context import AuditContext
 from quorumseal_addons.audit.log_verification.period import Period
 from quorumseal_addons.audit.log_verification.temporary_store import AttachmentKind
@@ -75,56 +75,61 @@ def _read_size(text: str) -> int:
     return int(text[:9])
 
 
-def read_manifest(folder: str) -> PackManifest:
+def read_manifest(directory: str) -> PackManifest:
     try:
-        return read_file(read_bytes(str(Path(folder, MANIFEST)), MAX_DOCUMENT_BYTES), PackManifest)
+        return read_file(read_bytes(str(Path(directory, MANIFEST)), MAX_DOCUMENT_BYTES), PackManifest)
     except QuorumsealError:
-        reason = f"{as_word(folder)} is no audit pack of this version: its {MANIFEST} cannot be read"
-        raise UserFacingError("pack.unknown", reason, "Name the folder that audit export wrote.") from None
+        reason = f"{as_word(directory)} is no audit pack of this version: its {MANIFEST} cannot be read"
+        raise UserFacingError("pack.unknown", reason, "Name the directory that audit export wrote.") from None
 
 
-def read_pack(folder: str) -> Iterator[Item]:
+def read_pack(directory: str) -> Iterator[Item]:
     """Yield its log, attachments and proofs of forks, unverified."""
-    yield from read_parcel(str(Path(folder, LOG)))
-    if os.path.lexists(forks := Path(folder, FORKS)):
-        yield from read_parcel(str(forks))
+    yield from read_transfer_file(str(Path(directory, LOG)))
+    if os.path.lexists(forks := Path(directory, FORKS)):
+        yield from read_transfer_file(str(forks))
 
 
 def write_pack(
-    audit: AuditContext, sample: SampleSpec | None, folder: Path, *, with_pages: bool = True
+    audit: AuditContext, sample: SampleSpec | None, directory: Path, *, with_pages: bool = True
 ) -> AuditSummary:
-    """Fill an empty folder.  The audit must have been asked nothing, or the pack gets more attachments."""
+    """Fill an empty directory.  The audit must have been asked nothing, or the pack gets more attachments."""
     answered = ask_headed(audit)
     summary = summarise(audit, answered)
-    pages = find_drawn_pages(audit, folder / PAGES) if with_pages else None
+    pages = find_drawn_pages(audit, directory / PAGES) if with_pages else None
     manifest = PackManifest(period=audit.period, sample=sample, pages=None if pages is None else True)
-    _write(folder / MANIFEST, [write_file(manifest).decode()])
-    _write(folder / "summary.json", [json.dumps(summary_json(summary, audit), indent=2), "\n"])
-    known = {**answered, "releases": _write_records(audit, folder / "records.jsonl", summary.releases, pages)}
+    _write(directory / MANIFEST, [write_file(manifest).decode()])
+    _write(directory / "summary.json", [json.dumps(summary_json(summary, audit), indent=2), "\n"])
+    known = {
+        **answered,
+        "releases": _write_records(audit, directory / "records.jsonl", summary.releases, pages),
+    }
     for name, (topic, answer) in QUESTIONS.items():
         rows = known[name] if name in known else answer(audit)
-        _write(folder / "tables" / f"{name}.csv", write_csv(topic.columns.split(), rows))
+        _write(directory / "tables" / f"{name}.csv", write_csv(topic.columns.split(), rows))
     if pages is not None:
         pages.finish(summary)
     if sample is not None:
         drawn = draw_sample(audit, sample.seed, sample.size)
-        _write(folder / "tables" / "sample.csv", write_csv(SAMPLE.columns.split(), drawn))
+        _write(directory / "tables" / "sample.csv", write_csv(SAMPLE.columns.split(), drawn))
     for case in audit.committed(audit.cases(index_keys.COMMITS)):
         if case.is_witnessed:
             # Two bundles of one version have one name, and ``verify`` goes by that.
             bundle = write_file(make_bundle(case, audit.store, audit.trees.prove))
-            _write(folder / "bundles" / str(case.chain[-1].position) / bundle_name(case), [bundle.decode()])
+            _write(
+                directory / "bundles" / str(case.chain[-1].position) / bundle_name(case), [bundle.decode()]
+            )
     for mention in audit.store.mentions():
         if mention.content is AttachmentKind.EVIDENCE and mention.digest and audit.period.has(mention.at):
             for digest, each in audit.attachments([mention.digest]).items():
                 # The name that the requester gave it is hostile, so it is no file's name.
-                (folder / "evidence").mkdir(exist_ok=True)
-                (folder / "evidence" / digest.partition(":")[2]).write_bytes(each.content)
-    write_parcel(str(folder / LOG), chain(audit.replay.pages(), audit.store.used_attachments()))
+                (directory / "evidence").mkdir(exist_ok=True)
+                (directory / "evidence" / digest.partition(":")[2]).write_bytes(each.content)
+    write_transfer_file(str(directory / LOG), chain(audit.replay.pages(), audit.store.used_attachments()))
     if audit.forks:
-        write_parcel(str(folder / FORKS), audit.forks.values())
-    sums = [f"{_hash(folder / name)}  {name}\n" for name in sorted(_list_files(folder))]
-    _write(folder / CHECKSUMS, sums)
+        write_transfer_file(str(directory / FORKS), audit.forks.values())
+    sums = [f"{_hash(directory / name)}  {name}\n" for name in sorted(_list_files(directory))]
+    _write(directory / CHECKSUMS, sums)
     return summary
 
 
@@ -153,14 +158,16 @@ def _create(path: Path) -> TextIO:
     return path.open("x", encoding="utf-8", newline="")
 
 
-def find_defects(audit: AuditContext, folder: str) -> tuple[list[str], AuditSummary]:
+def find_defects(audit: AuditContext, directory: str) -> tuple[list[str], AuditSummary]:
     """Return what is wrong with the pack from which this audit was replayed, and its true summary."""
-    with reading(folder), TemporaryDirectory(prefix="quorumseal-") as scratch:
-        true, given = Path(scratch), Path(folder)
-        manifest = read_manifest(folder)
+    with reading(directory), TemporaryDirectory(prefix="quorumseal-") as scratch:
+        true, given = Path(scratch), Path(directory)
+        manifest = read_manifest(directory)
         summary = write_pack(audit, manifest.sample, true, with_pages=bool(manifest.pages))
         if manifest.pages and not (true / PAGES).exists():
-            reason = f"{as_word(folder)} has pages, which this installation cannot draw and so cannot check"
+            reason = (
+                f"{as_word(directory)} has pages, which this installation cannot draw and so cannot check"
+            )
             raise UserFacingError("pack.unknown", reason, "Install all of Quorumseal, with its pages.")
         expected = sorted(_list_files(true))
         known = set(expected)
@@ -175,9 +182,9 @@ def find_defects(audit: AuditContext, folder: str) -> tuple[list[str], AuditSumm
     return defects, summary
 
 
-def _list_files(folder: Path, depth: int = 2) -> Iterator[str]:
-    """Yield all but real folders, as deep as a pack goes."""
-    for path in folder.iterdir():
+def _list_files(directory: Path, depth: int = 2) -> Iterator[str]:
+    """Yield all but real directories, as deep as a pack goes."""
+    for path in directory.iterdir():
         if depth and path.is_dir() and not path.is_symlink():
             yield from (f"{path.name}/{each}" for each in _list_files(path, depth - 1))
         else:

@@ -12,16 +12,16 @@ from quorumseal_addons.audit.queries.summary import LIMITS, AuditSummary, find_g
 
 
 class PackPageWriter:
-    """Writes them into one folder."""
+    """Writes them into one directory."""
 
-    def __init__(self, drawing: ModuleType, audit: AuditContext, folder: Path) -> None:
-        self._audit, self._folder, self._note = audit, folder, drawing.AuditNote
+    def __init__(self, drawing: ModuleType, audit: AuditContext, directory: Path) -> None:
+        self._audit, self._directory, self._note = audit, directory, drawing.AuditNote
         self._pages = drawing.PackPages(audit.state, audit.store)
-        folder.mkdir()
+        directory.mkdir()
 
     def add(self, record: ReleaseRecord) -> None:
         name, content = self._pages.draw_release(record)
-        (self._folder / name).write_bytes(content)
+        (self._directory / name).write_bytes(content)
 
     def finish(self, summary: AuditSummary) -> None:
         audit = self._audit
@@ -43,12 +43,12 @@ class PackPageWriter:
         for name, content in self._pages.draw_rest(
             audit.period.text, verdict, notes, gaps=gaps, limits=LIMITS
         ):
-            (self._folder / name).write_bytes(content)
+            (self._directory / name).write_bytes(content)
 
 
-def find_drawn_pages(audit: AuditContext, folder: Path) -> PackPageWriter | None:
+def find_drawn_pages(audit: AuditContext, directory: Path) -> PackPageWriter | None:
     try:
         drawing = import_module("quorumseal_addons.dashboard.static_export")
     except ModuleNotFoundError:  # that add-on, or its library for templates
         return None
-    return PackPageWriter(drawing, audit, folder)
+    return PackPageWriter(drawing, audit, directory)

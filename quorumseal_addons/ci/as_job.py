@@ -56,14 +56,12 @@ def _send(address: str, ask: JobRequestParams, message: StartForJobRequest) -> N
         start_for_job(
             place[1], bytes.fromhex(place[2] or ""), f"Job {ask.product}@{ask.version} {token}", message
         )
-    except CoordinatorError as refusal:
-        if refusal.code != "request.open_exists":
+    except CoordinatorError as error:
+        if error.code != "request.open_exists":
             raise
         reason = "The coordinator refused: Your job has asked for this version with other files or evidence"
         command = f"quorumseal cancel {ask.product}@{ask.version}"
-        raise UserFacingError(
-            refusal.code, reason, "Run the job again after this:", command=command
-        ) from None
+        raise UserFacingError(error.code, reason, "Run the job again after this:", command=command) from None
 
 
 def _fetch_githubs_token(audience: str) -> str:

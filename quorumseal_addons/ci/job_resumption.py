@@ -28,7 +28,7 @@ from quorumseal_addons.ci.job_review import check_job
 
 RETRY_SECONDS: Final = 15.0
 _FINAL_CODES: Final = ("job.token", "request.", "release.", "attachment.missing")
-"""Refusals that a retry under the same policy would meet again."""
+"""Errors that a retry under the same policy would meet again."""
 _log = logging.getLogger("ci")
 
 
@@ -47,7 +47,7 @@ class JobResumer:
             stop.wait(RETRY_SECONDS)
 
     def work(self, *, wait_seconds: float = 0) -> None:
-        """Resume what a new policy has interrupted. Raise a refusal if a retry could still succeed."""
+        """Resume what a new policy has interrupted. Raise an error if a retry could still succeed."""
         entries = self._host.entries(self._position, wait_seconds=wait_seconds)
         # The first entry of a log is a policy, so a restarted coordinator also looks once.
         if not any(logged.entry.type is EntryType.POLICY for logged in entries):
@@ -60,9 +60,9 @@ class JobResumer:
             if is_resumable and case.ceremony.request_key == Key.of(self._key.public):
                 try:
                     self._resume(case, state)
-                except QuorumsealError as refusal:
-                    explained = explain_to_member(refusal)
-                    if refusal.code.startswith(_FINAL_CODES):
+                except QuorumsealError as error:
+                    explained = explain_to_member(error)
+                    if error.code.startswith(_FINAL_CODES):
                         _log.warning("The job for %s must run again: %s", case.release, explained.reason)
                     else:  # An issuer that is down must not delay the jobs of another issuer.
                         temporary_failure = explained
@@ -80,5 +80,7 @@ class JobResumer:
         evidence = {named.name: attachments[named.attachment].content for named in listed}
         is_same_log = case.ceremony.policy.log.origin == state.policy.log.origin
         # Agents make the same check, so a request that fails it could never be approved.
-        check_job(request, evidence, require_readable(state.terms), at=requested_at if is_same_log else now)
+        check_job(
+            request, evidence, require_readable(state.settings), at=requested_at if is_same_log else now
+        )
         self._host.submit(sign_payload(write_payload(request), self._key), [*attachments.values()])

@@ -16,20 +16,20 @@ from quorumseal_addons.ci.oidc_token import JobRequestParams, check_token, fetch
 
 
 def check_job(
-    request: Request, evidence: Mapping[str, bytes], terms: PolicySettings, *, at: datetime
+    request: Request, evidence: Mapping[str, bytes], settings: PolicySettings, *, at: datetime
 ) -> Finding:
     """Return what the token proves.  ``at`` is when the log first took the request, before any resumption.
 
     The finding's only quote is ``commit HASH``.  The agent compares that commit with the provenance.
     """
-    job, notes = find_job(terms, request.product), require_readable(request_notes(request))
+    job, notes = find_job(settings, request.product), require_readable(request_notes(request))
     says_more = request.action is not Action.RELEASE or notes.reason or notes.supersedes
     if request.signer != job.machine or says_more:
-        raise _refusal("The request says more than a job can")
+        raise _error("The request says more than a job can")
     if TOKEN_FILE not in evidence:
-        raise _refusal("The job's token is missing")
+        raise _error("The job's token is missing")
     if len(evidence) != len(notes.evidence):  # or a report could be added, and shown only to others
-        raise _refusal("Evidence is missing, so the token cannot be compared with it")
+        raise _error("Evidence is missing, so the token cannot be compared with it")
     ask = JobRequestParams(
         product=request.product,
         version=request.version,
@@ -37,13 +37,13 @@ def check_job(
         evidence={name: digest_of(data) for name, data in evidence.items() if name != TOKEN_FILE},
         download=notes.download,
     )
-    push = check_token(evidence[TOKEN_FILE], fetch_keys(job.issuer), terms, ask, at=at)
+    push = check_token(evidence[TOKEN_FILE], fetch_keys(job.issuer), settings, ask, at=at)
     if push.person != request.on_behalf_of:  # or whoever pushed could approve
-        raise _refusal(f"The token is {push.person}'s, but the request names {request.on_behalf_of}")
+        raise _error(f"The token is {push.person}'s, but the request names {request.on_behalf_of}")
     did = "pushed" if job.forge == "github" else "ran the job of"  # GitLab names whoever ran it last
     says = f"{job.host} confirms: {push.person} {did} v{request.version}, and the job asked for these files"
     return Finding(code="job", mark=Severity.PROVED, says=says, quotes=(f"commit {push.commit}",))
 
 
-def _refusal(reason: str) -> UserFacingError:
+def _error(reason: str) -> UserFacingError:
     return UserFacingError("job.token", reason, "")

@@ -67,8 +67,10 @@ class OidcAdmission:
         if not (words := re.fullmatch(r"Job ([^ @]+)@([^ ]+) ([^ ]+)", header)):
             raise QuorumsealError("caller.token")
         product, version, token = check_name(words[1]), check_version(words[2]), words[3].encode()
-        keys = await self._fetch_keys(find_job(require_readable(state.terms), product).issuer)
-        push = open_token(token, keys, require_readable(state.terms), product, version, at=self._host.now())
+        keys = await self._fetch_keys(find_job(require_readable(state.settings), product).issuer)
+        push = open_token(
+            token, keys, require_readable(state.settings), product, version, at=self._host.now()
+        )
         start = partial(self._start, (product, version), token, keys, state)
         return AdmittedJob(person=push.person, key=self._key.public, start=start)
 
@@ -96,7 +98,7 @@ class OidcAdmission:
         )
         with self._one_at_a_time:
             at = self._host.now()
-            person = check_token(token, keys, require_readable(state.terms), ask, at=at).person
+            person = check_token(token, keys, require_readable(state.settings), ask, at=at).person
             if not self._is_asked(ask, token):
                 files[TOKEN_FILE] = token
                 attached = {name: Attachment.of(files[name], salt=os.urandom(SALT_BYTES)) for name in files}
@@ -108,7 +110,7 @@ class OidcAdmission:
         with self._host.log() as (state, history):
             cases, machines = (
                 cases_of(history, ask.product, ask.version),
-                require_readable(state.terms).job_machines,
+                require_readable(state.settings).job_machines,
             )
         for case in (each for each in reversed(cases) if each.request.signer in machines):
             named = [
@@ -130,11 +132,11 @@ def _draft_request(
     ask: JobRequestParams, person: str, attached: Mapping[str, Attachment], state: LogState, at: datetime
 ) -> Request:
     deadline, expires = plan_times(
-        None, state.policy.find_rule(Action.RELEASE, ask.product), require_readable(state.terms), at=at
+        None, state.policy.find_rule(Action.RELEASE, ask.product), require_readable(state.settings), at=at
     )
     evidence = tuple(Evidence(name=name, attachment=each.digest) for name, each in attached.items())
     return Request(
-        signer=find_job(require_readable(state.terms), ask.product).machine,
+        signer=find_job(require_readable(state.settings), ask.product).machine,
         signed_at=at,
         policy=state.policy.digest,
         action=Action.RELEASE,

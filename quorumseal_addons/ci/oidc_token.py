@@ -60,56 +60,56 @@ class VerifiedTagPush(Frozen):
     audience: str
 
 
-def find_job(terms: PolicySettings, product: str) -> TrustedCiJob:
-    if (job := terms.job_of(product)) is None:
-        raise _refusal("product", f"The policy lets no job ask for {product}")
+def find_job(settings: PolicySettings, product: str) -> TrustedCiJob:
+    if (job := settings.job_of(product)) is None:
+        raise _error("product", f"The policy lets no job ask for {product}")
     return job
 
 
 def check_token(
-    token: bytes, keys: IssuerKeys, terms: PolicySettings, ask: JobRequestParams, *, at: datetime
+    token: bytes, keys: IssuerKeys, settings: PolicySettings, ask: JobRequestParams, *, at: datetime
 ) -> VerifiedTagPush:
-    """``keys`` are those of the issuer that the terms name, and ``at`` is when the request opens."""
-    push = open_token(token, keys, terms, ask.product, ask.version, at=at)
+    """``keys`` are those of the issuer that the settings name, and ``at`` is when the request opens."""
+    push = open_token(token, keys, settings, ask.product, ask.version, at=at)
     if push.audience != ask.audience:
-        raise _refusal("aud", "The token was made for other files, evidence or addresses")
+        raise _error("aud", "The token was made for other files, evidence or addresses")
     return push
 
 
 def open_token(
-    token: bytes, keys: IssuerKeys, terms: PolicySettings, product: str, version: str, *, at: datetime
+    token: bytes, keys: IssuerKeys, settings: PolicySettings, product: str, version: str, *, at: datetime
 ) -> VerifiedTagPush:
     """Check all but the audience: the coordinator reads no ask of a stranger."""
-    job = find_job(terms, product)
+    job = find_job(settings, product)
     repository, event, ref, workflow, account = _CLAIMS[job.forge]
     tag = f"refs/tags/v{version}"
-    folder = f"{job.repository}/" if job.forge == "gitlab" else job.repository.partition("/")[2]
+    directory = f"{job.repository}/" if job.forge == "gitlab" else job.repository.partition("/")[2]
     wanted = (
         ("iss", job.issuer, "is of another issuer than the policy names"),
         (repository, job.repository_id, "is of another repository than the policy names"),
         (event, "push", "is of a job that no push started"),
         (ref, tag, f"is not of the tag v{version}"),
-        (workflow, f"{folder}/{job.workflow}@{tag}", f"is of another workflow than {job.workflow}"),
+        (workflow, f"{directory}/{job.workflow}@{tag}", f"is of another workflow than {job.workflow}"),
     )
     try:
         claims = _open_claims(token, keys)
         for name, value, otherwise in wanted:
             if claims.value(name) != value:
-                raise _refusal(name, f"The token {otherwise}")
+                raise _error(name, f"The token {otherwise}")
         start = max(claims.integer("iat"), claims.integer("nbf") if "nbf" in claims else 0)
         skew = MAX_CLOCK_SKEW.total_seconds()
         if not start - skew <= at.timestamp() < claims.integer("exp") + skew:
-            raise _refusal("exp", "The token was not valid at the time of the request", "Run the job again.")
+            raise _error("exp", "The token was not valid at the time of the request", "Run the job again.")
         number, commit, audience = claims.text(account), claims.text("sha"), claims.text("aud")
     except (FormatError, ValueError):
-        raise _refusal("form", f"This is no token of a job at {job.host}") from None
+        raise _error("form", f"This is no token of a job at {job.host}") from None
     if not re.fullmatch(r"[0-9]{1,20} [0-9a-f]{40,64}", f"{number} {commit}"):
-        raise _refusal("form", "The token names no account, or no commit")
-    for each in terms.accounts or ():
+        raise _error("form", "The token names no account, or no commit")
+    for each in settings.accounts or ():
         if (each.host, each.number) == (job.host, number):
             return VerifiedTagPush(person=each.name, commit=commit, audience=audience)
     reason = f"The token is of the account {number} at {job.host}, which is nobody's in the policy"
-    raise _refusal(account, reason)
+    raise _error(account, reason)
 
 
 def fetch_keys(issuer: str) -> IssuerKeys:
@@ -146,11 +146,11 @@ def _open_claims(token: bytes, keys: IssuerKeys) -> FieldReader:
     if "crit" in header:
         raise FormatError("expected no extension")
     if (key := keys.get(header.text("kid"))) is None:
-        raise _refusal("kid", "The issuer does not list the token's key, or no longer", "Run the job again.")
+        raise _error("kid", "The issuer does not list the token's key, or no longer", "Run the job again.")
     try:
         key.verify(_decode(parts[3]), token[: parts.end(2)], PKCS1v15(), SHA256())
     except InvalidSignature:
-        raise _refusal("signature", "The issuer did not sign the token") from None
+        raise _error("signature", "The issuer did not sign the token") from None
     return FieldReader(read_json(_decode(parts[2])))
 
 
@@ -158,8 +158,8 @@ def _decode(text: bytes) -> bytes:
     return urlsafe_b64decode(text + b"=" * (-len(text) % 4))
 
 
-def _refusal(
+def _error(
     cause: str, reason: str, next_step: str = "See what the policy allows: quorumseal policy show"
 ) -> Exception:
-    """Of a coordinator's refusal, only the ``cause`` reaches the job."""
+    """Of a coordinator's error, only the ``cause`` reaches the job."""
     return UserFacingError("job.token", reason, next_step, facts={"cause": cause})

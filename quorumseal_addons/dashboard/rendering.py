@@ -24,7 +24,7 @@ class PageLayout(Frozen):
     """What stands around every page."""
 
     organisation: str
-    is_drill: bool
+    is_demo: bool
     at: datetime
     size: int | None
     """Of the log, which a page's script asks for again; None in a pack, whose pages are files."""

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from quorumseal.record.record import ReleaseRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules.log_store import LogHistory
-from quorumseal.rules.policy_settings import is_drill
+from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.state import LogState
 from quorumseal_addons.dashboard.rendering import STATIC, PageLayout, render
 from quorumseal_addons.dashboard.views.audit_notes import AuditNote as AuditNote
@@ -23,7 +23,7 @@ class PackPages:
         self._state, self._history = state, history
         self._frame = PageLayout(
             organisation=state.root.organisation,
-            is_drill=is_drill(state.policy),
+            is_demo=is_demo(state.policy),
             at=state.ledger.at,
             size=None,
             shows_quotes=True,

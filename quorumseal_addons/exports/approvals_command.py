@@ -9,7 +9,7 @@ from typing import Final
 
 from quorumseal.consumer.error_messages import explaining
 from quorumseal.consumer.trust_context import TrustContext, add_status_beside, gather_knowledge
-from quorumseal.consumer.verification import folder_of
+from quorumseal.consumer.verification import directory_of
 from quorumseal.consumer.verified_screen import revocations_line
 from quorumseal.errors import ExitCode, UserFacingError, require
 from quorumseal.kernel.ceremony import Ceremony
@@ -20,7 +20,7 @@ from quorumseal.proofs.signatures.authenticators import STATEMENT_NAMESPACE
 from quorumseal.proofs.signatures.keys import Scheme
 from quorumseal.record.severity import Severity
 from quorumseal.rules.images import images_in
-from quorumseal.rules.policy_settings import is_drill
+from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.validity import open_whole_release
 from quorumseal.system.files import read_bytes, replace_file
 from quorumseal.terminal.formatting import names_text
@@ -40,26 +40,26 @@ ssh-keygen can check. For those tools one approval is enough.
 def add_arguments(parser: ArgumentParser) -> None:
     add = parser.add_argument
     add("bundle", metavar="BUNDLE", help="the release's PRODUCT@VERSION.quorumseal.json")
-    add("--trust", required=True, metavar="FILE", help="the organisation's trust file")
+    add("--trust", required=True, metavar="FILE", help="the organization's trust file")
     add("--status", metavar="FILE", help="its status.json, if that is not beside the bundle")
-    add("--to", required=True, metavar="DIR", help="a folder that is not there yet")
-    add("--allow-drill", action="store_true", help="accept what quorumseal try has released")
+    add("--to", required=True, metavar="DIR", help="a directory that is not there yet")
+    add("--allow-demo", action="store_true", help="accept what quorumseal try has released")
 
 
 def run(arguments: Namespace) -> int:
-    at, folder = datetime.now(UTC), arguments.to
+    at, directory = datetime.now(UTC), arguments.to
     known = gather_knowledge(arguments.trust, arguments.status, offline=False)
-    known = add_status_beside(known, folder_of(arguments.bundle))
-    ceremony, approvals = _open(arguments.bundle, known, allow_drill=arguments.allow_drill, at=at)
-    _write(folder, approvals)
-    commands = {each.signer: _commands(each, folder, ceremony.request) for each in approvals}
+    known = add_status_beside(known, directory_of(arguments.bundle))
+    ceremony, approvals = _open(arguments.bundle, known, allow_demo=arguments.allow_demo, at=at)
+    _write(directory, approvals)
+    commands = {each.signer: _commands(each, directory, ceremony.request) for each in approvals}
     if arguments.json:
         rows = [{"signer": each.signer, "key": each.key.id, **commands[each.signer]} for each in approvals]
         print_json({"done": True, "approvals": rows, "warnings": known.warnings})
         return ExitCode.DONE
     screen = Screen(sys.stdout)
-    screen.say(Severity.PROVED, f"{as_word(folder)} has the approvals of {names_text(commands)}.")
-    for warning in (*known.warnings, "Other tools are content with one: they know no quorum, and no drill."):
+    screen.say(Severity.PROVED, f"{as_word(directory)} has the approvals of {names_text(commands)}.")
+    for warning in (*known.warnings, "Other tools are content with one: they know no quorum, and no demo."):
         screen.say(Severity.WARNING, warning)
     screen.say(*revocations_line(known, at=at))
     for name, own in commands.items():
@@ -68,7 +68,7 @@ def run(arguments: Namespace) -> int:
 
 
 def _open(
-    path: str, known: TrustContext, *, allow_drill: bool, at: datetime
+    path: str, known: TrustContext, *, allow_demo: bool, at: datetime
 ) -> tuple[Ceremony, list[SignedApproval]]:
     """Refuse all but a release that stands: to other tools, an approval is for good."""
     with explaining(
@@ -77,27 +77,27 @@ def _open(
         data = read_bytes(path, MAX_DOCUMENT_BYTES)
         commit = open_whole_release(data, known.trust, status=known.status, at=at, allow_break_glass=True)
         ceremony = commit.ceremony
-        require(allow_drill or not is_drill(ceremony.policy), "release.drill")
+        require(allow_demo or not is_demo(ceremony.policy), "release.demo")
     if ceremony.until is not None:
         reason = "The approvals of a break-glass name no files, because it ends"
         raise UserFacingError("release.provisional", reason, "Export those of its ratification.")
     return ceremony, approvals_of(ceremony, read_file(data, Bundle).entries)
 
 
-def _write(folder: str, approvals: list[SignedApproval]) -> None:
+def _write(directory: str, approvals: list[SignedApproval]) -> None:
     try:
-        Path(folder).mkdir()  # new, so that it never has those of two releases
+        Path(directory).mkdir()  # new, so that it never has those of two releases
     except OSError as error:
-        reason = f"{as_word(folder)} cannot be made: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Name a folder that is not there yet.") from None
+        reason = f"{as_word(directory)} cannot be made: {error.strerror}"
+        raise UserFacingError("usage.file", reason, "Name a directory that is not there yet.") from None
     for files in (files_for_cosign(approvals), *map(bare_files, approvals)):
         for name, data in files.items():
-            replace_file(str(Path(folder, name)), data)
+            replace_file(str(Path(directory, name)), data)
 
 
-def _commands(approval: SignedApproval, folder: str, request: Request) -> dict[str, str]:
+def _commands(approval: SignedApproval, directory: str, request: Request) -> dict[str, str]:
     """Return the commands that check an approval, by their programs."""
-    name, base = approval.signer, as_word(str(Path(folder, approval.signer)))
+    name, base = approval.signer, as_word(str(Path(directory, approval.signer)))
     if not approval.key.is_plain:
         signer = f"-f {base}.signers -I {name} -n {STATEMENT_NAMESPACE}"
         return {"ssh-keygen": f"ssh-keygen -Y verify {signer} -s {base}.sig <{base}.signed"}

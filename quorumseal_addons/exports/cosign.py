@@ -42,7 +42,7 @@ _SCRIPT: Final = r"""#!/bin/sh
 {{
 {remarks}set -eu
 
-what=${{1-}} folder=${{2-}} said='{said}' digest=- others='^$' path="" name=""
+what=${{1-}} directory=${{2-}} said='{said}' digest=- others='^$' path="" name=""
 case $#:$what in
 1:*@sha256:*[!0-9a-f]* | 1:*@sha256:) set -- ;;
 1:*@sha256:*)
@@ -51,7 +51,7 @@ case $#:$what in
     ;;
 2:*/ | 2:) set -- ;;
 2:*)
-    [ -n "$folder" ] || set --
+    [ -n "$directory" ] || set --
     path=$(printf %s "${{what#./}}" | tr '\n' '?' | sed 's/[].[*^$\]/\\&/g')
     name=${{path##*/}}
     digest=$( (sha256sum || shasum -a 256) 2>/dev/null <"$what" | cut -c 1-64)
@@ -62,7 +62,7 @@ case $#:$what in
 esac
 if [ $# = 0 ]; then
     echo "usage: $0 IMAGE@sha256:DIGEST" >&2
-    echo "       $0 FILE FOLDER  # where the FOLDER has the .sigstore.json files of its release" >&2
+    echo "       $0 FILE DIRECTORY  # where the DIRECTORY has the .sigstore.json files of its release" >&2
     exit 2
 fi
 export LC_ALL=C # names are bytes
@@ -78,8 +78,8 @@ ask() {{ # cosign, and keep what was signed
 
 signed() {{ # who, with their key on standard input
     cat >"$made/key"
-    if [ -n "$folder" ]; then
-        bundle="$folder/{bundle}.sigstore.json"
+    if [ -n "$directory" ]; then
+        bundle="$directory/{bundle}.sigstore.json"
         [ -e "$bundle" ] || return 0
         cp -- "$bundle" "$made/bundle"
         ask verify-blob-attestation --type {file_type} --bundle "$made/bundle" || return 0
@@ -90,7 +90,7 @@ signed() {{ # who, with their key on standard input
     # Where more stands there, or something twice, cosign may have verified what this does not read.
     why="what $1 signed is written in an unusual way"
     ! grep -qv '^{envelope}$' "$made/answer" || return 0
-    why="$1 signed it under another name, or for another organisation, product or purpose"
+    why="$1 signed it under another name, or for another organization, product or purpose"
     for payload in $(sed 's/^{envelope}$/\2/' "$made/answer"); do
         text=$(echo "$payload" | base64 -d | grep "$said" | sed "s/$digest/-/g")
         # A mirror could exchange files that share a last name: mac/widget may have arrived as widget.

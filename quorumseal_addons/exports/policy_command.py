@@ -42,12 +42,12 @@ def add_arguments(parser: ArgumentParser) -> None:
     add("tool", choices=["cosign", "kyverno", *_COMPARING_NAMES], metavar="TOOL", help="%(choices)s")
     add("product", type=read_name, metavar="PRODUCT", help="the product whose releases it checks")
     add("images", nargs="*", metavar="REPOSITORY", help="where its images are; not for cosign")
-    # Never standard output: a refusal would leave an empty script, which a shell takes for a yes.
+    # Never standard output: an error would leave an empty script, which a shell takes for a yes.
     add("--to", required=True, metavar="FILE", help="only a whole policy replaces it")
     add("--release-key", action="store_true", help="demand that, as openshift and podman always do")
     add("--any-tag", action="store_true", help="openshift, podman: also under other tags, such as latest")
     add("--mirror-of", metavar="REPOSITORY", help="openshift, podman: the images are copies from there")
-    add("--trust", metavar="FILE", help="without an agent: the organisation's trust file")
+    add("--trust", metavar="FILE", help="without an agent: the organization's trust file")
     add("--status", metavar="FILE", help="with --trust: its newest status.json")
     with suppress(ModuleNotFoundError):  # a consumer installs no agent
         add_host_options(parser)
@@ -93,7 +93,7 @@ def _read_repository(text: str) -> str:
 
 
 def _read_policy(arguments: Namespace) -> tuple[str, Policy, frozenset[str]]:
-    """Return the organisation's name, the policy in force, and the keys that are blocked."""
+    """Return the organization's name, the policy in force, and the keys that are blocked."""
     if arguments.trust is None:
         if arguments.status is not None:
             _refuse("--status needs --trust")

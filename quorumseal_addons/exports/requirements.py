@@ -12,7 +12,7 @@ from quorumseal.kernel.quorum import RoleRequirement
 from quorumseal.kernel.signers import load_key
 from quorumseal.kernel.statements import Approval
 from quorumseal.proofs.signatures.keys import PublicKey
-from quorumseal.rules.policy_settings import is_drill
+from quorumseal.rules.policy_settings import is_demo
 from quorumseal.terminal.formatting import names_text
 
 _RELEASE_KEY: Final = "release-key"
@@ -59,7 +59,7 @@ class SignatureRequirement(Frozen):
 
     @property
     def signed_fields(self) -> dict[str, str]:
-        """What each signature must say, in its order: people may use one key in several organisations."""
+        """What each signature must say, in its order: people may use one key in several organizations."""
         return {"organisation": self.organisation, "product": self.product}
 
     @property
@@ -83,9 +83,9 @@ class SignatureRequirement(Frozen):
 def make_demand(
     organisation: str, policy: Policy, product: str, blocked: Set[str], *, by_release_key: bool
 ) -> SignatureRequirement:
-    if is_drill(policy):
-        reason = "This policy is a drill, in which one person has all the keys"
-        raise UserFacingError("release.drill", reason, "Export the policy of a real organisation.")
+    if is_demo(policy):
+        reason = "This policy is a demo, in which one person has all the keys"
+        raise UserFacingError("release.demo", reason, "Export the policy of a real organization.")
     groups, keys = _release_key(policy, product) if by_release_key else _quorum(policy, product, blocked)
     return SignatureRequirement(
         organisation=organisation,

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The coordinator's service for the table ``[exports]``: the folder ``PRODUCT@VERSION.approvals``."""
+"""The coordinator's service for the table ``[exports]``: the directory ``PRODUCT@VERSION.approvals``."""
 
 import threading
 

@@ -62,12 +62,12 @@ def fetch_attachments(repository: Repository, image: str, kind: str) -> Iterator
     Each person who may push there can attach anything.  So a malformed attachment is refused only after all
     others were yielded: it hides none of them.
     """
-    listed, refusal = _fetch_list(repository, image, kind), None
+    listed, error = _fetch_list(repository, image, kind), None
     for each in listed[:MAX_ATTACHMENTS]:
         try:
             data = _fetch_attachment(repository, digest_in(each), kind)
         except ImageError as reason:
-            refusal = refusal or reason
+            error = error or reason
         else:
             if data is not None:
                 yield data
@@ -76,8 +76,8 @@ def fetch_attachments(repository: Repository, image: str, kind: str) -> Iterator
             "image.malformed",
             f"{repository} lists {len(listed)} attachments of {image}: only {MAX_ATTACHMENTS} were read",
         )
-    if refusal is not None:
-        raise refusal
+    if error is not None:
+        raise error
 
 
 def _fetch_list(repository: Repository, image: str, kind: str) -> list[dict[str, Any]]:

@@ -81,7 +81,7 @@ class Allowlist(Frozen):
     advice: str = 'If you trust it, add "{url}" to fetch in your agent.toml.'
     """How to allow an address, which it can name as ``{url}``, or without its scheme as ``{place}``."""
 
-    def explain_refusal(self, reason: str, url: str) -> ImageError:
+    def explain_error(self, reason: str, url: str) -> ImageError:
         advice = self.advice.format(url=url, place=url.partition("://")[2])
         return ImageError("image.not_allowed", reason, advice)
 
@@ -106,7 +106,7 @@ class Repository:
         url = f"{IMAGE_SCHEME}{reference.place}"
         if allowlist is not None and not is_allowed(url, allowlist.prefixes):
             reason = f"{reference.host} was not contacted, because your settings do not allow this repository"
-            raise allowlist.explain_refusal(reason, url)
+            raise allowlist.explain_error(reason, url)
         self.host, self.name = reference.host, reference.repository
         self._allowlist = allowlist
         self._local = _LOCAL.fullmatch(self.host) is not None
@@ -315,7 +315,7 @@ class Repository:
         origin = f"{'https' if server.secure else 'http'}://{server.authority}"
         if not is_allowed(origin + server.target.partition("?")[0], self._allowlist.prefixes):
             reason = f"{self.host} refers to {server.authority}, an internal host that was not contacted"
-            raise self._allowlist.explain_refusal(reason, origin)
+            raise self._allowlist.explain_error(reason, origin)
 
     def _log_in(self, challenge: str) -> str:
         """Return the Authorization header for a registry that asks for a login."""

@@ -37,7 +37,7 @@ def judge_image(address: str, known: TrustContext, demands: VerifyOptions) -> Ve
     if demands.bundle is not None:
         with explaining(organisation=known.trust.organisation, document=demands.bundle):
             bundles = [read_bytes(demands.bundle, MAX_DOCUMENT_BYTES)]
-    refusal: UserFacingError = ImageError(
+    error: UserFacingError = ImageError(
         "bundle.missing",
         "its registry has no bundle for it",
         "It may never have been released, or was revoked. If you have its bundle, name it with --bundle.",
@@ -47,8 +47,8 @@ def judge_image(address: str, known: TrustContext, demands: VerifyOptions) -> Ve
             return _judge_by(data, address, digest, known, demands)
         except UserFacingError as refused:
             # Rubbish beside a bundle must not hide that its release is revoked.
-            refusal = refusal if refusal.code.startswith("release.") else refused
-    raise refusal
+            error = error if error.code.startswith("release.") else refused
+    raise error
 
 
 def _judge_by(
@@ -85,7 +85,7 @@ def _judge_by(
             known=known,
             revocations_known_until=known.revocations_until(at),
         )
-        require(demands.allow_drill or not verified.is_drill, "release.drill")
+        require(demands.allow_demo or not verified.is_demo, "release.demo")
     return verified
 
 

@@ -8,7 +8,7 @@ reported as an alarm, the most severe kind of finding.  It has three consequence
   agree, accounts for every byte, and raises ``AmbiguousArchiveError`` for everything else.  It never guesses
   which installer will be used.
 * The comparison drops nothing that an installer uses.  Names are compared as they are stored, apart from
-  version numbers in top-level folders.  Modes, owners, links and empty folders are compared too.
+  version numbers in top-level directories.  Modes, owners, links and empty directories are compared too.
 * Where a package can configure a tool, as with npm's ``publishConfig``, the harmless settings are listed and
   every other setting is an alarm.
 

@@ -18,7 +18,7 @@ _CODES: Final = {
     "what runs by itself has changed": "changed-script changed-run-file other-command other-settings",
     "a new address is in the code": "new-address package-address",
     "it changes what npm publishes or installs": "publish-config package-name npm-settings",
-    "its files have moved": "top-folder",
+    "its files have moved": "top-directory",
     "files were read without a sandbox": "no-sandbox",
     "it needs a new package": "new-package",
     "it can do more than before": "new-ability set-uid runs-as-root",

@@ -22,7 +22,7 @@ from quorumseal.record.record import digests_to_read, make_record
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, cases_of, labelled_cases
 from quorumseal.rules.log_store import StoredEntry
-from quorumseal.rules.policy_settings import is_drill
+from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.proposals import Proposal
 from quorumseal.rules.state import LogState, case_of
 from quorumseal.terminal.formatting import names_text
@@ -237,7 +237,7 @@ class ChannelDispatcher:
             [each for each in reached if _marks(notification, each)[1] not in told]
         ):
             is_reminder = all(_marks(notification, each)[0] in told for each in names)
-            prefix = ("Drill: " if is_drill(state.policy) else "") + ("Reminder: " if is_reminder else "")
+            prefix = ("Demo: " if is_demo(state.policy) else "") + ("Reminder: " if is_reminder else "")
             marks = b"".join(_marks(notification, each)[1] for each in names)
             to_decide = notification.phone_links.get(names[0]) if self._channel.is_personal else None
             yield Message(

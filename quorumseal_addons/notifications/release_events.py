@@ -149,7 +149,9 @@ class ReleaseEvents:
                 line=f"{self._name} was released by break-glass, without the full quorum",
             )
             asks = (
-                f"quorumseal request {self._case.release}" if self._who(PendingAction.RATIFY) else told.command
+                f"quorumseal request {self._case.release}"
+                if self._who(PendingAction.RATIFY)
+                else told.command
             )
             yield replace(told, round=str(at), command=asks)
         elif since < freed <= record.as_of:
@@ -166,14 +168,14 @@ class ReleaseEvents:
             yield replace(told, command=f"quorumseal fetch {self._case.release}")
 
     def _draw_reports_due(self) -> Iterator[Notification]:
-        terms = self._state.terms
-        if isinstance(terms, Unreadable):  # This version does not know when reports are due.
+        settings = self._state.settings
+        if isinstance(settings, Unreadable):  # This version does not know when reports are due.
             return
-        calendar = terms.calendar
+        calendar = settings.calendar
         for step in (each for each in self._record.next if each.do is PendingAction.REPORT):
             case = self._cases[step.request or ""]
             start = case.chain[-1].entry.at
-            end = start + terms.report_within
+            end = start + settings.report_within
             due = Notification(
                 kind="report-due",
                 about=case.request.digest,

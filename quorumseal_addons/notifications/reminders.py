@@ -16,7 +16,7 @@ MIN_REMINDER_GAP: Final = timedelta(hours=1)
 
 def find_calendar(state: LogState) -> BusinessCalendar | None:
     """Return the organization's calendar. If it is unreadable, notifications are sent at any hour."""
-    return None if isinstance(state.terms, Unreadable) else state.terms.calendar
+    return None if isinstance(state.settings, Unreadable) else state.settings.calendar
 
 
 def in_working_time(at: datetime, calendar: BusinessCalendar | None) -> datetime:

@@ -44,31 +44,31 @@ class NotificationSettings(Frozen):
         return f"{self.pages}/releases/{product}/{quote(version, safe='')}"
 
 
-def read_settings(fields: FieldReader, folder: Path) -> NotificationSettings:
+def read_settings(fields: FieldReader, directory: Path) -> NotificationSettings:
     names = [each for each in fields.names() if each != "dashboard"]
     if not 1 <= len(names) <= MAX_CHANNELS:
         raise FormatError(f"[notifications] needs 1 to {MAX_CHANNELS} channels, such as [notifications.mail]")
     pages = fields.text("dashboard").rstrip("/") if "dashboard" in fields else None
     if pages is not None:
         _read_address(pages, fields.path("dashboard"))
-    channels = {each: _read_channel(fields.object(each), folder) for each in names}
+    channels = {each: _read_channel(fields.object(each), directory) for each in names}
     return NotificationSettings(channels=channels, pages=pages)
 
 
-def _read_channel(fields: FieldReader, folder: Path) -> Channel:
+def _read_channel(fields: FieldReader, directory: Path) -> Channel:
     kind = fields.choice("kind", ChannelKind)
     try:
-        tls = tls_context(folder / fields.text("authorities")) if "authorities" in fields else None
+        tls = tls_context(directory / fields.text("authorities")) if "authorities" in fields else None
     except OSError:  # its text may quote the file
         raise fields.invalid_field("authorities", "a file with certificates") from None
     client = HttpClient(seconds=MAX_DELIVERY_SECONDS, tls=tls)
     if kind is ChannelKind.MAIL:
-        return _read_mail(fields, folder, client)
+        return _read_mail(fields, directory, client)
     only = frozenset(fields.texts("to")) if "to" in fields else None
     if kind is ChannelKind.SLACK:
-        address = _read_address(_read_secret(fields, "url_file", folder), fields.path("url_file"))
+        address = _read_address(_read_secret(fields, "url_file", directory), fields.path("url_file"))
         return SlackChannel(address=address, only=only, client=client)
-    secrets = find_secrets(_read_secret(fields, "secret_file", folder))
+    secrets = find_secrets(_read_secret(fields, "secret_file", directory))
     if secrets is None:
         raise fields.invalid_field(
             "secret_file", "a file with one or two lines: whsec_ and 24 to 64 bytes in base64"
@@ -77,11 +77,13 @@ def _read_channel(fields: FieldReader, folder: Path) -> Channel:
     return WebhookChannel(address=address, secrets=secrets, only=only, client=client)
 
 
-def _read_mail(fields: FieldReader, folder: Path, client: HttpClient) -> EmailChannel:
+def _read_mail(fields: FieldReader, directory: Path, client: HttpClient) -> EmailChannel:
     server, security = _SERVER.fullmatch(fields.text("server")), fields.choice("security", SmtpSecurity)
     if server is None or not 0 < int(server[2]) < 1 << 16:
         raise fields.invalid_field("server", "HOST:PORT")
-    login = (fields.text("user"), _read_secret(fields, "password_file", folder)) if "user" in fields else None
+    login = (
+        (fields.text("user"), _read_secret(fields, "password_file", directory)) if "user" in fields else None
+    )
     if login and security is SmtpSecurity.PLAIN:
         raise fields.invalid_field("security", "starttls or tls where there is a password")
     if login and not "".join(login).isascii():
@@ -112,5 +114,5 @@ def _read_address(text: str, where: str) -> HttpUrl:
         raise FormatError(f"{where} must be an address with http or https, and without a user") from None
 
 
-def _read_secret(fields: FieldReader, name: str, folder: Path) -> str:
-    return read_bytes(str(folder / fields.text(name)), _MAX_SECRET_BYTES).decode(errors="replace").strip()
+def _read_secret(fields: FieldReader, name: str, directory: Path) -> str:
+    return read_bytes(str(directory / fields.text(name)), _MAX_SECRET_BYTES).decode(errors="replace").strip()

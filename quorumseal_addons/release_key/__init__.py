@@ -11,5 +11,5 @@ keeps that machine informed of the active policy.  ``create_command`` makes a ke
 
 from typing import Final
 
-FOLDER: Final = "signatures"
+DIRECTORY: Final = "signatures"
 """Beside a bundle."""

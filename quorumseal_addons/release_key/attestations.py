@@ -40,7 +40,7 @@ def sign_images(organisation: str, request: Request, key: PrivateKey) -> list[Js
 
 
 def summarise(organisation: str, request: Request, key: PrivateKey) -> bytes:
-    """Return a verification summary by SLSA 1.1, whose verifier is the organisation's quorum."""
+    """Return a verification summary by SLSA 1.1, whose verifier is the organization's quorum."""
     predicate: JsonValue = {
         "verifier": {"id": verifier_id(organisation)},
         "resourceUri": f"pkg:generic/{organisation}/{request.product}@{quote(request.version)}",

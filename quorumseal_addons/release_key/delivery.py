@@ -15,7 +15,7 @@ from quorumseal.kernel.signers import Key
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.notes import require_readable
 from quorumseal.rules.state import LogState, find_witnessed_status
-from quorumseal_addons.release_key import FOLDER
+from quorumseal_addons.release_key import DIRECTORY
 from quorumseal_addons.release_key.signatures import files_of, messages_of
 from quorumseal_addons.release_key.signing_conditions import (
     MAX_STATUS_AGE,
@@ -31,7 +31,7 @@ _MISSED_FOR: Final = timedelta(days=7)
 
 
 def deliver(host: SubscriberHost, stop: threading.Event, keeper: ThresholdKeyManager) -> None:
-    publish_beside(host, FOLDER, partial(make_files, host, keeper=keeper), stop, edition=edition_of)
+    publish_beside(host, DIRECTORY, partial(make_files, host, keeper=keeper), stop, edition=edition_of)
 
 
 def edition_of(state: LogState, case: CeremonyState) -> str:
@@ -48,12 +48,12 @@ def make_files(
         return {}
     try:
         check_may_sign(key, case.ceremony, state.policy)
-    except UserFacingError as refusal:
-        if refusal.code != OUTDATED or host.now() < case.chain[-1].entry.at + _MISSED_FOR:
+    except UserFacingError as error:
+        if error.code != OUTDATED or host.now() < case.chain[-1].entry.at + _MISSED_FOR:
             raise
-        logging.getLogger(FOLDER).warning("%s, so it gets no signature", refusal.reason)
+        logging.getLogger(DIRECTORY).warning("%s, so it gets no signature", error.reason)
         return {}
-    messages, holders = messages_of(organisation, case.request, key), require_readable(state.terms).holders
+    messages, holders = messages_of(organisation, case.request, key), require_readable(state.settings).holders
     if keeper and holders and holders.key == Key.of(key).id:
         _require_fresh_status(host)
         signatures: Mapping[bytes, bytes] = keeper.sign(state, case.request.digest, messages)

@@ -64,7 +64,7 @@ def find_unconfirmed_keys(state: LogState, receipts: Iterable[Envelope]) -> list
     """
     payload = write_payload(PolicyReceipt(policy=state.policy.digest))
     current = [receipt for receipt in receipts if receipt.payload == payload]
-    holders = None if isinstance(state.terms, Unreadable) else state.terms.holders
+    holders = None if isinstance(state.settings, Unreadable) else state.settings.holders
     shared = holders.key if holders else None
     keys = (listed.key for listed in state.policy.release_keys if listed.key.id != shared)
     return [key for key in keys if not any(map(key.has_signed, current))]

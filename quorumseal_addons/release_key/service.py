@@ -8,7 +8,7 @@ from typing import Final
 from quorumseal.addon_api.delivery_state import AGENDA
 from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.errors import QuorumsealError
-from quorumseal_addons.release_key import FOLDER
+from quorumseal_addons.release_key import DIRECTORY
 from quorumseal_addons.release_key.policy_updates import PolicySender
 from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyManager
 
@@ -33,5 +33,5 @@ def _has_work(host: SubscriberHost) -> bool:
     with suppress(QuorumsealError):  # not founded yet, or the database is away
         with host.log() as (state, _):
             has_key = bool(state.policy.release_keys)
-        return has_key or host.recall(FOLDER, AGENDA) is not None
+        return has_key or host.recall(DIRECTORY, AGENDA) is not None
     return False

@@ -28,7 +28,7 @@ Sign a release with the release key, if its whole quorum has approved it and
 it still stands. This needs no network.
 
 The coordinator runs this, with a bundle and a status file on standard input.
-Neither is believed: both are verified by the root that the folder pins. The
+Neither is believed: both are verified by the root that the directory pins. The
 coordinator also sends each new policy in this way.
 
 With --script, your script signs each approved file or image, as with jsign or
@@ -57,7 +57,7 @@ _WORDS: Final = {
 
 def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument(
-        "folder", type=Path, metavar="DIR", help="the folder that release-key create has made"
+        "directory", type=Path, metavar="DIR", help="the directory that release-key create has made"
     )
     parser.add_argument("--script", type=Path, metavar="SCRIPT", help="it signs one file or image at a time")
     add_key_options(parser)
@@ -74,27 +74,27 @@ def add_key_options(parser: ArgumentParser) -> None:
     )
 
 
-def key_source(folder: Path, named: str | None) -> str:
-    return resolve_source(named or str(folder / KEY_NAME), Path())
+def key_source(directory: Path, named: str | None) -> str:
+    return resolve_source(named or str(directory / KEY_NAME), Path())
 
 
 def run(arguments: Namespace) -> int:
-    unlock = partial(unlock_key, key_source(arguments.folder, arguments.key), arguments.passphrase_file)
+    unlock = partial(unlock_key, key_source(arguments.directory, arguments.key), arguments.passphrase_file)
     if arguments.script is None:
-        sys.stdout.write(write_file(_answer_coordinator(arguments.folder, unlock)).decode() + "\n")
+        sys.stdout.write(write_file(_answer_coordinator(arguments.directory, unlock)).decode() + "\n")
         return ExitCode.DONE
     key = unlock()
     with _explaining("If the release stands, fetch it again: send its bundle, status.json, and the files."):
-        _sign_by(arguments.script, arguments.folder, key)
+        _sign_by(arguments.script, arguments.directory, key)
     return ExitCode.DONE
 
 
-def _answer_coordinator(folder: Path, unlock: Callable[[], PrivateKey]) -> Document:
+def _answer_coordinator(directory: Path, unlock: Callable[[], PrivateKey]) -> Document:
     message = _read_message()
     if isinstance(message, PolicyUpdate):
         # The policy is stored first, so that it takes effect even while the key's token is unplugged.
         with _explaining("Audit the log: the coordinator's policy must follow from this machine's."):
-            policy = adopt_policy(message.signed, folder)
+            policy = adopt_policy(message.signed, directory)
         return PolicyUpdateAnswer(receipt=sign_receipt(policy.digest, unlock()))
     key = unlock()
     if message is None:
@@ -102,29 +102,29 @@ def _answer_coordinator(folder: Path, unlock: Callable[[], PrivateKey]) -> Docum
         next_step = "Name this command under [release_key] in coordinator.toml."
         raise UserFacingError("usage.question", reason, next_step)
     with _explaining("If the release stands, compare the clocks, and audit the log."):
-        return answer(message, folder, key, at=datetime.now(UTC))
+        return answer(message, directory, key, at=datetime.now(UTC))
 
 
 @contextmanager
 def _explaining(next_step: str) -> Iterator[None]:
-    """Turn a verifier's refusal into a message for the caller."""
+    """Turn a verifier's error into a message for the caller."""
     try:
         yield
     except UserFacingError:
         raise
-    except QuorumsealError as refusal:
-        reason = f"Nothing was signed: {_WORDS.get(refusal.code, 'what was sent does not verify')}"
-        if refusal.code == POLICY_NOT_RECEIVED:
+    except QuorumsealError as error:
+        reason = f"Nothing was signed: {_WORDS.get(error.code, 'what was sent does not verify')}"
+        if error.code == POLICY_NOT_RECEIVED:
             next_step = "Ask the coordinator's operator to run quorumseal doctor, and then try again."
-        raise UserFacingError(refusal.code, reason, next_step) from None
+        raise UserFacingError(error.code, reason, next_step) from None
 
 
-def _sign_by(script: Path, folder: Path, key: PrivateKey) -> None:
+def _sign_by(script: Path, directory: Path, key: PrivateKey) -> None:
     if sys.stdin.isatty() or sys.stdout.isatty():
         reason = "With --script, standard input and output are tar archives"
         raise UserFacingError("usage.arguments", reason, "quorumseal release-key sign --help has an example.")
     request, shipped = sign_copies(
-        sys.stdin.buffer, sys.stdout.buffer, folder, key, script, lambda: datetime.now(UTC)
+        sys.stdin.buffer, sys.stdout.buffer, directory, key, script, lambda: datetime.now(UTC)
     )
     screen, approved = Screen(sys.stderr), set(request.artifacts)
     screen.say(Severity.FACT, f"{request.product} {request.version} has its quorum, and the script has run")

@@ -11,7 +11,7 @@ from quorumseal.kernel.signers import Key, load_key
 from quorumseal.kernel.tally import count
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.rules.notes import request_notes, require_readable
-from quorumseal.rules.policy_settings import is_drill, terms_of
+from quorumseal.rules.policy_settings import is_demo, settings_of
 
 MAX_STATUS_AGE: Final = timedelta(hours=2)
 """For so long after witnesses last vouched for the log, a coordinator could hide a revocation."""
@@ -39,14 +39,14 @@ def check_may_sign(key: PublicKey, ceremony: Ceremony, newest: Policy) -> None:
         reason = f"{release} has no full approval, and a release key's signature never lapses"
         raise UserFacingError("release_key.provisional", reason, "Have it ratified first.")
     try:
-        for notes in (terms_of(newest), terms_of(ceremony.policy), request_notes(request)):
+        for notes in (settings_of(newest), settings_of(ceremony.policy), request_notes(request)):
             require_readable(notes)
-    except QuorumsealError as refusal:
+    except QuorumsealError as error:
         reason = f"This version of Quorumseal cannot read all of the policy and the request for {release}"
         next_step = "Upgrade Quorumseal on the coordinator and on the machines that hold the release key."
-        raise UserFacingError(refusal.code, reason, next_step) from None
-    if is_drill(newest):
-        raise UserFacingError("release_key.drill", "A drill gets no signature", "Found a real organisation.")
+        raise UserFacingError(error.code, reason, next_step) from None
+    if is_demo(newest):
+        raise UserFacingError("release_key.demo", "A demo gets no signature", "Found a real organization.")
     if not count(ceremony, newest).is_approved:
         reason = f"Those who approved {release} are no quorum under today's policy"
         raise UserFacingError(OUTDATED, reason, "Release its files again as a new version.")

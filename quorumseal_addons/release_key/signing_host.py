@@ -45,43 +45,43 @@ class SigningHostState(Document):
     revocations: tuple[Outcome, ...] = ()
 
 
-def begin_memory(folder: Path, trust: TrustFile) -> None:
-    replace_file(str(folder / _LOCK_NAME), b"")
-    replace_file(str(folder / MEMORY_NAME), write_file(SigningHostState(trust=trust)))
+def begin_memory(directory: Path, trust: TrustFile) -> None:
+    replace_file(str(directory / _LOCK_NAME), b"")
+    replace_file(str(directory / MEMORY_NAME), write_file(SigningHostState(trust=trust)))
 
 
-def read_memory(folder: Path) -> SigningHostState:
-    return read_file(read_bytes(str(folder / MEMORY_NAME), MAX_DOCUMENT_BYTES), SigningHostState)
+def read_memory(directory: Path) -> SigningHostState:
+    return read_file(read_bytes(str(directory / MEMORY_NAME), MAX_DOCUMENT_BYTES), SigningHostState)
 
 
-def adopt_policy(signed: SignedPolicy, folder: Path) -> Policy:
+def adopt_policy(signed: SignedPolicy, directory: Path) -> Policy:
     """Verify a policy that the coordinator sent, and make it the oldest one that this machine accepts."""
-    with _taking_turns(folder):
-        known = read_memory(folder)
+    with _taking_turns(directory):
+        known = read_memory(directory)
         policy = open_policy(signed, known.trust.root)
         require(known.trust.oldest_policy in (None, *policy.lineage), "policy.too_old")
         trust = replace(known.trust, root=policy.root, oldest_policy=policy.digest)
-        _save_if_changed(known, replace(known, trust=trust), folder)
+        _save_if_changed(known, replace(known, trust=trust), directory)
     return policy
 
 
-def answer(question: SignRequest, folder: Path, key: PrivateKey, *, at: datetime) -> SignResponse:
+def answer(question: SignRequest, directory: Path, key: PrivateKey, *, at: datetime) -> SignResponse:
     """Answer the coordinator, whose question may also bring a new policy."""
     signed = read_file(question.status, StatusFile).signed
-    adopt_policy(signed, folder)
-    request = open_question(question, folder, key.public, at=at)
+    adopt_policy(signed, directory)
+    request = open_question(question, directory, key.public, at=at)
     root = read_payload(signed.roots[-1].payload, Root)
     return SignResponse(signatures=tuple(map(key.sign, messages_of(root.organisation, request, key.public))))
 
 
-def open_question(question: SignRequest, folder: Path, key: PublicKey, *, at: datetime) -> Request:
+def open_question(question: SignRequest, directory: Path, key: PublicKey, *, at: datetime) -> Request:
     """Return a release that the key may sign.
 
     The release must verify as a whole, with a fresh status file that lists it.  The status file must name
     exactly the policy that this machine has adopted.
     """
-    with _taking_turns(folder):
-        trust, status = _open_status(question.status, folder)
+    with _taking_turns(directory):
+        trust, status = _open_status(question.status, directory)
     strict = replace(
         trust, status_required=True, max_signed_age=MAX_STATUS_AGE, max_witnessed_age=MAX_STATUS_AGE
     )
@@ -91,26 +91,26 @@ def open_question(question: SignRequest, folder: Path, key: PublicKey, *, at: da
     return commit.ceremony.request
 
 
-def _open_status(status_file: bytes, folder: Path) -> tuple[TrustFile, VerifiedStatus]:
+def _open_status(status_file: bytes, directory: Path) -> tuple[TrustFile, VerifiedStatus]:
     """Return the status with every revocation ever seen.  New ones are saved even if nothing is signed."""
-    known = read_memory(folder)
+    known = read_memory(directory)
     status = open_status(status_file, known.trust)
     require(known.trust.oldest_policy in (None, *status.policy.lineage), "policy.too_old")
     require(status.policy.digest == known.trust.oldest_policy, POLICY_NOT_RECEIVED)
     revocations = status.revocations.union(known.revocations)
     in_order = tuple(sorted(revocations, key=lambda outcome: outcome.commit))
-    _save_if_changed(known, replace(known, revocations=in_order), folder)
+    _save_if_changed(known, replace(known, revocations=in_order), directory)
     return known.trust, replace(status, revocations=revocations)
 
 
-def _save_if_changed(known: SigningHostState, memory: SigningHostState, folder: Path) -> None:
+def _save_if_changed(known: SigningHostState, memory: SigningHostState, directory: Path) -> None:
     if memory != known:
-        replace_file(str(folder / MEMORY_NAME), write_file(memory))
+        replace_file(str(directory / MEMORY_NAME), write_file(memory))
 
 
 @contextmanager
-def _taking_turns(folder: Path) -> Iterator[None]:
+def _taking_turns(directory: Path) -> Iterator[None]:
     """Or one question could write over what another has just proved."""
-    with open_plain_file(str(folder / _LOCK_NAME)) as lock:
+    with open_plain_file(str(directory / _LOCK_NAME)) as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield

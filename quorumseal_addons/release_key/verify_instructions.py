@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What consumers type.  Their copy of the key has the organisation's name, so no download replaces it."""
+"""What consumers type.  Their copy of the key has the organization's name, so no download replaces it."""
 
 from typing import Final
 

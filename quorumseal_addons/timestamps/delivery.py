@@ -39,12 +39,12 @@ class TimestampAuthority(Frozen):
     root: Certificate
 
     @classmethod
-    def read(cls, fields: FieldReader, folder: Path) -> Self:
+    def read(cls, fields: FieldReader, directory: Path) -> Self:
         try:
             address = read_http_address(fields.text("url"))
         except ValueError:
             raise fields.invalid_field("url", "an address with http or https") from None
-        return cls(address=address, root=load_root(str(folder / fields.text("root"))))
+        return cls(address=address, root=load_root(str(directory / fields.text("root"))))
 
     def fetch_answer(self, message: bytes) -> bytes:
         nonce, client = secrets.randbits(_NONCE_BITS), HttpClient(seconds=MAX_CALL_SECONDS)

@@ -107,7 +107,7 @@ def open_answer(
 
 
 def _refuse(why: str) -> UserFacingError:
-    next_step = "See that the certificate is the root of the authority that the organisation uses."
+    next_step = "See that the certificate is the root of the authority that the organization uses."
     return UserFacingError(f"timestamp.{why}", _REASONS[why], next_step)
 
 

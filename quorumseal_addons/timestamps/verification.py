@@ -17,10 +17,10 @@ def open_timestamp(verified: VerificationResult, root_file: str) -> datetime:
     except ModuleNotFoundError:
         reason, next_step = "A library for timestamps is missing", "Install quorumseal[timestamps]."
         raise UserFacingError("usage.install", reason, next_step) from None
-    root, folder = rfc3161.load_root(root_file), f"{verified.product}@{verified.version}.{rfc3161.ADD_ON}"
-    path = Path(verified.bundle).parent / folder / rfc3161.ANSWER_FILE
+    root, directory = rfc3161.load_root(root_file), f"{verified.product}@{verified.version}.{rfc3161.ADD_ON}"
+    path = Path(verified.bundle).parent / directory / rfc3161.ANSWER_FILE
     if not path.is_file():
-        next_step = "Download that folder from where the bundle lies. A break-glass has none."
-        raise UserFacingError("timestamp.missing", f"it has no timestamp in {as_word(folder)}", next_step)
+        next_step = "Download that directory from where the bundle lies. A break-glass has none."
+        raise UserFacingError("timestamp.missing", f"it has no timestamp in {as_word(directory)}", next_step)
     answer = read_bytes(str(path), rfc3161.MAX_ANSWER_BYTES)
     return rfc3161.open_answer(answer, verified.release.commit.entry.data, root).latest

@@ -193,7 +193,7 @@ class Scene(Frozen, eq=False):
 
 
 Table: TypeAlias = Mapping[tuple[str, str], Mapping[str, Scene]]
-"""By rule and verdict, then by sentence.  A verdict is a refusal's code, ``ACCEPTED`` or ``USAGE``."""
+"""By rule and verdict, then by sentence.  A verdict is an error's code, ``ACCEPTED`` or ``USAGE``."""
 
 
 def under(governance: PolicyFixture) -> Scene:

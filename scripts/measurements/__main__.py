@@ -51,44 +51,44 @@ def main() -> None:
     if arguments.smallest:
         short_turns, releases, bad_inputs, megabytes = 1, 2, 1, 1
     with TemporaryDirectory() as scratch:
-        folder = Path(scratch)
-        _prepare(folder)
+        directory = Path(scratch)
+        _prepare(directory)
         print("Medians of processor time and peak memory.  A figure beyond its aim has a !")
-        _small_file(folder, "Ed25519 keys", FOUNDERS, short_turns)
-        _small_file(folder, "a P-256 key among them", "alice/p256 bob carol dan", short_turns)
-        _loaded_lines(folder)
-        _long_status(folder, releases, short_turns)
-        _bad_inputs(folder, "without keys", islice(without_keys(), bad_inputs), bad_turns)
-        _bad_inputs(folder, "with the log's key", islice(with_the_logs_key(), bad_inputs), bad_turns)
-        _large_file(folder, megabytes, long_turns)
+        _small_file(directory, "Ed25519 keys", FOUNDERS, short_turns)
+        _small_file(directory, "a P-256 key among them", "alice/p256 bob carol dan", short_turns)
+        _loaded_lines(directory)
+        _long_status(directory, releases, short_turns)
+        _bad_inputs(directory, "without keys", islice(without_keys(), bad_inputs), bad_turns)
+        _bad_inputs(directory, "with the log's key", islice(with_the_logs_key(), bad_inputs), bad_turns)
+        _large_file(directory, megabytes, long_turns)
 
 
-def _prepare(folder: Path) -> None:
+def _prepare(directory: Path) -> None:
     built = subprocess.check_output(
-        [_PROJECT / "scripts/build-verifier"], env={**os.environ, "DIST": str(folder)}, text=True
+        [_PROJECT / "scripts/build-verifier"], env={**os.environ, "DIST": str(directory)}, text=True
     )
-    Path(built.strip()).rename(folder / "verifier")
+    Path(built.strip()).rename(directory / "verifier")
     subprocess.run((sys.executable, "-m", "compileall", "-q", _PROJECT / "quorumseal"), check=True)
-    (folder / "trust.json").write_bytes(write_file(FIRST.trust()))
-    (folder / ARTIFACT).write_bytes(GOOD)
+    (directory / "trust.json").write_bytes(write_file(FIRST.trust()))
+    (directory / ARTIFACT).write_bytes(GOOD)
 
 
-def _small_file(folder: Path, title: str, approvers: str, turns: int) -> None:
+def _small_file(directory: Path, title: str, approvers: str, turns: int) -> None:
     bundle = ExampleOrg().release(approvers)
-    (folder / _BUNDLE).write_bytes(bundle)
+    (directory / _BUNDLE).write_bytes(bundle)
     approval = read_body(read_file(bundle, Bundle).entries[1], Envelope)
     key = secret(approvers.split()[0]).public
-    (folder / "approval.json").write_bytes(sigstore_bundle(approval, key))
-    (folder / "approver.pem").write_bytes(key.to_pem())
-    costs = measure({**_VERIFIERS, "cosign": _COSIGN}, folder, turns)
+    (directory / "approval.json").write_bytes(sigstore_bundle(approval, key))
+    (directory / "approver.pem").write_bytes(key.to_pem())
+    costs = measure({**_VERIFIERS, "cosign": _COSIGN}, directory, turns)
     print(f"\nA small file, {title}, over cosign with one approval ({costs['cosign']})")
     for name, aim in ("Python", 1.75), ("Go", 0.25):
         print(f"  {name:7}{beside(costs[name].seconds / costs['cosign'].seconds, aim)}  ({costs[name]})")
 
 
-def _loaded_lines(folder: Path) -> None:
+def _loaded_lines(directory: Path) -> None:
     words = (sys.executable, "-v", *_VERIFIERS["Python"])
-    told = subprocess.run(words, cwd=folder, capture_output=True, text=True, check=True).stderr
+    told = subprocess.run(words, cwd=directory, capture_output=True, text=True, check=True).stderr
     modules = re.findall(r"(?m)^import '(quorumseal\b.*)' #", told)
     if "quorumseal.kernel.verifier" not in modules:
         raise RuntimeError("python -v no longer names what it imports")
@@ -96,35 +96,35 @@ def _loaded_lines(folder: Path) -> None:
     print(f"\nLines of ours that verify loads, in {len(modules)} files\n  Python {beside(lines, 7500, 0)}")
 
 
-def _long_status(folder: Path, releases: int, turns: int) -> None:
+def _long_status(directory: Path, releases: int, turns: int) -> None:
     acme = ExampleOrg()
-    (folder / _BUNDLE).write_bytes(acme.release())
-    (folder / "long.json").write_bytes(status_with(acme, releases))
+    (directory / _BUNDLE).write_bytes(acme.release())
+    (directory / "long.json").write_bytes(status_with(acme, releases))
     print(f"\nSeconds that a status of {releases:,} releases adds")
     for name, words in _VERIFIERS.items():
-        costs = measure({"without": words, "with": (*words, "--status", "long.json")}, folder, turns)
+        costs = measure({"without": words, "with": (*words, "--status", "long.json")}, directory, turns)
         added = costs["with"].seconds - costs["without"].seconds
         print(f"  {name:7}{beside(added, 0.2)}  ({costs['with']})")
 
 
-def _bad_inputs(folder: Path, attacker: str, inputs: Iterable[BadInput], turns: int) -> None:
+def _bad_inputs(directory: Path, attacker: str, inputs: Iterable[BadInput], turns: int) -> None:
     print(f"\nBad input {attacker}: seconds and MiB in {', then in '.join(_VERIFIERS)}")
     for bad in inputs:
-        (folder / _BUNDLE).write_bytes(bad.bundle)
+        (directory / _BUNDLE).write_bytes(bad.bundle)
         if bad.status is not None:
-            (folder / "status.json").write_bytes(bad.status)
-        costs = measure(_VERIFIERS, folder, turns, {bad.exit}).values()
+            (directory / "status.json").write_bytes(bad.status)
+        costs = measure(_VERIFIERS, directory, turns, {bad.exit}).values()
         print(f"  {bad.title:34}", *(beside(each.seconds, 1) + beside(each.mib, 256, 0) for each in costs))
-        (folder / "status.json").unlink(missing_ok=True)
+        (directory / "status.json").unlink(missing_ok=True)
 
 
-def _large_file(folder: Path, megabytes: int, turns: int) -> None:
-    with (folder / ARTIFACT).open("w+b") as file:
+def _large_file(directory: Path, megabytes: int, turns: int) -> None:
+    with (directory / ARTIFACT).open("w+b") as file:
         file.writelines([os.urandom(1_000_000)] * megabytes)
         file.seek(0)
         artifact = Subject(name=ARTIFACT, digest=Sha256(sha256=hashlib.file_digest(file, "sha256").digest()))
-    (folder / _BUNDLE).write_bytes(ExampleOrg().release(artifacts=(artifact,)))
-    costs = measure({**_VERIFIERS, "openssl": ("openssl", "dgst", "-sha256", ARTIFACT)}, folder, turns)
+    (directory / _BUNDLE).write_bytes(ExampleOrg().release(artifacts=(artifact,)))
+    costs = measure({**_VERIFIERS, "openssl": ("openssl", "dgst", "-sha256", ARTIFACT)}, directory, turns)
     print(f"\nA file of {megabytes:,} MB over openssl dgst ({costs['openssl']}), and MiB")
     for name in _VERIFIERS:
         ratio = costs[name].seconds / costs["openssl"].seconds

@@ -50,11 +50,11 @@ def main() -> None:
     elif arguments.deep:
         sizes, turns = (_FEW_RELEASES, 10_000), 9
     with ExitStack() as stack:
-        folder = (arguments.keep or Path(stack.enter_context(TemporaryDirectory()))).absolute()
+        directory = (arguments.keep or Path(stack.enter_context(TemporaryDirectory()))).absolute()
         logs = []
         for releases in sizes:
-            (folder / str(releases)).mkdir(parents=True, exist_ok=True)
-            logs.append(LongLog(stack.enter_context(gather(folder / str(releases))), releases))
+            (directory / str(releases)).mkdir(parents=True, exist_ok=True)
+            logs.append(LongLog(stack.enter_context(gather(directory / str(releases))), releases))
         young, old = logs
         young.team.forks = False  # a fork shares its memory
         coordinator, _ = young.team.serve(), old.team.serve()
@@ -137,7 +137,7 @@ async def _wait_until(holds: Callable[[], bool]) -> None:
 
 
 def _calls_in_progress(log: LongLog) -> float:
-    address = (log.folder.path / "health-address").read_text().strip()
+    address = (log.directory.path / "health-address").read_text().strip()
     with build_opener(ProxyHandler({})).open(f"http://{address}/metrics", timeout=60) as answer:
         (calls,) = re.findall(rb"(?m)^\w+_calls_in_progress (\S+)", answer.read())
     return float(calls)

@@ -47,14 +47,14 @@ _CHALLENGE: Final = (
 class Clouds(ThreadingHTTPServer):
     """A proxy behind which all three seem to be."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, directory: Path) -> None:
         super().__init__(("127.0.0.1", 0), Call)
         self.keys = {name: ec.generate_private_key(ec.SECP256R1()) for name in ("right", "other")}
         self.case = "right"
         tls = make_self_signed([_GOOGLE, "kms.eu-west-1.amazonaws.com", "acme.vault.azure.net"])
-        (folder / "tls.pem").write_bytes(tls.certificate + tls.key)
+        (directory / "tls.pem").write_bytes(tls.certificate + tls.key)
         self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        self.tls.load_cert_chain(folder / "tls.pem")
+        self.tls.load_cert_chain(directory / "tls.pem")
         calls: Any = {"AsymmetricSign": grpc.unary_unary_rpc_method_handler(self._sign_as_google)}
         service = grpc.method_handlers_generic_handler("google.cloud.kms.v1.KeyManagementService", calls)
         self.google = grpc.server(ThreadPoolExecutor(1), [service])
@@ -126,24 +126,24 @@ class Call(BaseHTTPRequestHandler):
         self.wfile.write(text.encode())
 
 
-def log_in(folder: Path, proxy: str, libraries: Path) -> None:
+def log_in(directory: Path, proxy: str, libraries: Path) -> None:
     """Leave no real login in reach."""
     key = rsa.generate_private_key(65537, 2048).private_bytes(
         Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()
     )
     account = {"type": "service_account", "client_email": "ci@acme.example", "private_key": key.decode()}
-    (folder / "google.json").write_text(json.dumps(account | {"token_uri": proxy}))
+    (directory / "google.json").write_text(json.dumps(account | {"token_uri": proxy}))
     authorities = ("AWS_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "GRPC_DEFAULT_SSL_ROOTS_FILE_PATH")
     os.environ.clear()
     os.environ.update(
-        dict.fromkeys(authorities, str(folder / "tls.pem")),
-        HOME=str(folder),
+        dict.fromkeys(authorities, str(directory / "tls.pem")),
+        HOME=str(directory),
         PYTHONPATH=str(libraries.absolute()),
         https_proxy=proxy,
         AWS_DEFAULT_REGION="eu-west-1",
         AWS_ACCESS_KEY_ID="ci",
         AWS_SECRET_ACCESS_KEY=_SECRET,
-        GOOGLE_APPLICATION_CREDENTIALS=str(folder / "google.json"),
+        GOOGLE_APPLICATION_CREDENTIALS=str(directory / "google.json"),
         IDENTITY_ENDPOINT=f"{proxy}/identity",
         IDENTITY_HEADER=_SECRET,
     )
@@ -153,28 +153,30 @@ def try_key(source: str) -> str:
     try:
         key = open_key(source, bytes)
         key.public.verify(key.sign(b"widget"), b"widget")
-    except UserFacingError as refusal:
-        return f"{refusal.reason}. {refusal.next_step}"
+    except UserFacingError as error:
+        return f"{error.reason}. {error.next_step}"
     return f"{source.partition('#')[0]} signs"
 
 
-def main(folder: Path) -> int:
+def main(directory: Path) -> int:
     parser = ArgumentParser(description=__doc__)
     parser.add_argument("--libraries", type=Path, metavar="DIR", help="where they are installed already")
     if (libraries := parser.parse_args().libraries) is None:
-        install = ["pip", "install", "--quiet", "--target", str(libraries := folder / "libraries")]
+        install = ["pip", "install", "--quiet", "--target", str(libraries := directory / "libraries")]
         subprocess.run(
             [sys.executable, "-m", *install, "securesystemslib[awskms,gcpkms,azurekms]"], check=True
         )
-    with Clouds(folder) as clouds:
+    with Clouds(directory) as clouds:
         threading.Thread(target=clouds.serve_forever, daemon=True).start()
-        log_in(folder, f"http://127.0.0.1:{clouds.server_port}", libraries)
+        log_in(directory, f"http://127.0.0.1:{clouds.server_port}", libraries)
         public = clouds.keys["right"].public_key()
-        (folder / "key.pem").write_bytes(public.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo))
+        (directory / "key.pem").write_bytes(
+            public.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo)
+        )
         results = []
         for address in ADDRESSES:
             for clouds.case, expected in CASES.items():
-                said = try_key(f"{address}#{folder}/key.pem")
+                said = try_key(f"{address}#{directory}/key.pem")
                 results.append(expected in said and _SECRET not in said)
                 print("as expected:" if results[-1] else "WRONG:", said, flush=True)
         clouds.google.stop(None).wait()

@@ -56,28 +56,31 @@ def _binary() -> Files:
     return (("part.bin", random.randbytes(200_000).translate(few_are_common)) for _ in count())
 
 
-def _write_pair(folder: Path, files: Files, packed_bytes: int) -> str:
+def _write_pair(directory: Path, files: Files, packed_bytes: int) -> str:
     """Write both archives, and say what is in one."""
-    with gzip.open(folder / "old.tgz", "wb", 6) as old, gzip.open(folder / "new.tgz", "wb", 6) as new:
+    with gzip.open(directory / "old.tgz", "wb", 6) as old, gzip.open(directory / "new.tgz", "wb", 6) as new:
         for number, (name, data) in enumerate(files):
             path = f"package/lib/{number}/{name}"
             old.write(entry(path, data))
             new.write(entry(path, data if number % _CHANGED_ONE_IN else b"changed = 1\n" + data))
-            if (folder / "old.tgz").stat().st_size >= packed_bytes:
+            if (directory / "old.tgz").stat().st_size >= packed_bytes:
                 break
         old.write(bytes(1024))
         new.write(bytes(1024))
         return f"{number + 1:,} files, {old.tell() / 1e6:.0f} MB unpacked"
 
 
-def _measure_together(words: Sequence[str], folder: Path) -> float:
+def _measure_together(words: Sequence[str], directory: Path) -> float:
     """Return the most MiB that a command and its children held at once."""
     most = 0
-    with (folder / "answer").open("w") as answer, subprocess.Popen(words, cwd=folder, stdout=answer) as run:
+    with (
+        (directory / "answer").open("w") as answer,
+        subprocess.Popen(words, cwd=directory, stdout=answer) as run,
+    ):
         while run.poll() is None:
             most = max(most, _family_kib(str(run.pid)))
             time.sleep(_SAMPLE_SECONDS)
-    if not _READ_WHOLE.search((folder / "answer").read_text()):
+    if not _READ_WHOLE.search((directory / "answer").read_text()):
         raise RuntimeError("the archives were not read to their ends, so the cost means nothing")
     return most / 1024
 
@@ -99,15 +102,15 @@ def main() -> None:
     commands = {"compare": _COMPARE, "--diff": (*_COMPARE, "--diff")}
     for kind, files in kinds.items():
         with TemporaryDirectory() as name:
-            folder = Path(name)
-            contents = _write_pair(folder, files(), packed_bytes)
+            directory = Path(name)
+            contents = _write_pair(directory, files(), packed_bytes)
             costs = measure(
-                {"gzip": ("gzip", "-t", "old.tgz", "new.tgz"), **commands}, folder, turns, _ANSWERED
+                {"gzip": ("gzip", "-t", "old.tgz", "new.tgz"), **commands}, directory, turns, _ANSWERED
             )
             print(f"{kind}: {contents}; gzip -t takes {costs['gzip'].seconds:.2f} s")
             for title, words in commands.items():
                 times = beside(costs[title].seconds / costs["gzip"].seconds, 2)
-                together = beside(_measure_together(words, folder), 128, 0)
+                together = beside(_measure_together(words, directory), 128, 0)
                 memory = f"MiB: largest {costs[title].mib:3.0f}, together {together}"
                 print(f"  {title:8}{times} times that; {memory}", flush=True)
 

@@ -29,19 +29,19 @@ class Cost(NamedTuple):
 
 
 def measure(
-    commands: Mapping[str, Sequence[str]], folder: Path, turns: int, exits: Set[int] = frozenset({0})
+    commands: Mapping[str, Sequence[str]], directory: Path, turns: int, exits: Set[int] = frozenset({0})
 ) -> dict[str, Cost]:
     """Return the medians of each command."""
-    rounds = [{name: _run(words, folder, exits) for name, words in commands.items()} for _ in range(turns)]
+    rounds = [{name: _run(words, directory, exits) for name, words in commands.items()} for _ in range(turns)]
     return {
         name: Cost(median(each[name].seconds for each in rounds), median(each[name].mib for each in rounds))
         for name in commands
     }
 
 
-def _run(words: Sequence[str], folder: Path, exits: Set[int]) -> Cost:
+def _run(words: Sequence[str], directory: Path, exits: Set[int]) -> Cost:
     answer = subprocess.check_output(
-        [sys.executable, "-I", "-S", "-c", _PARENT, *words], cwd=folder, text=True
+        [sys.executable, "-I", "-S", "-c", _PARENT, *words], cwd=directory, text=True
     )
     code, seconds, peak = answer.split()
     if int(code) not in exits:

@@ -50,14 +50,14 @@ def main() -> int:
     parser = ArgumentParser(description=__doc__)
     parser.add_argument("--deep", action="store_true", help="thirty pairs, not one of each kind")
     parser.add_argument("--only", metavar="NAME", help="the pair of this package alone")
-    parser.add_argument("--downloads", type=Path, metavar="FOLDER", help="keep the packages there")
+    parser.add_argument("--downloads", type=Path, metavar="DIRECTORY", help="keep the packages there")
     given = parser.parse_args()
     chosen = [each for each in PAIRS if each.name == given.only] if given.only else PAIRS
     chosen = chosen[: None if given.deep else 4]
     agreeing, files = 0, Counter[str]()
     for pair in chosen:
-        with TemporaryDirectory() as folder:
-            counted, faults = _judge(pair, Path(folder), (given.downloads or Path(folder)).resolve())
+        with TemporaryDirectory() as directory:
+            counted, faults = _judge(pair, Path(directory), (given.downloads or Path(directory)).resolve())
         agreeing, files = agreeing + (not faults), files + counted
         print(f"{pair.kind:6}{pair.name:21}{'DISAGREES' if faults else 'agrees':10}{_count(counted)}")
         print("".join(f"      {each}\n" for each in faults), end="", flush=True)
@@ -69,16 +69,16 @@ def _count(files: Counter[str]) -> str:
     return ", ".join(f"{count} {what}" for what, count in files.most_common())
 
 
-def _judge(pair: Pair, folder: Path, downloads: Path) -> tuple[Counter[str], list[str]]:
+def _judge(pair: Pair, directory: Path, downloads: Path) -> tuple[Counter[str], list[str]]:
     """Return how many files were checked in which way, and each disagreement."""
     packages = []
     for side, version in pair.versions.items():
         kept = downloads / f"{pair.kind}-{pair.name.replace('/', '-')}" / side
         if (package := fetch_package(pair.kind, pair.name, version, kept)) is None:
             return Counter(), [f"{version} could not be fetched"]
-        install(pair, package, folder / side)
+        install(pair, package, directory / side)
         packages.append(package)
-    theirs, ours = dict(_run_diff(folder)), _run_compare(packages)
+    theirs, ours = dict(_run_diff(directory)), _run_compare(packages)
     counted, faults = Counter[str](), []
     for name in sorted({*theirs, *ours}):
         shown = ours.get(name)
@@ -90,7 +90,7 @@ def _judge(pair: Pair, folder: Path, downloads: Path) -> tuple[Counter[str], lis
             counted["removed"] += 1
         elif shown["unread"] and not shown["hunks"]:
             counted[f"not looked into ({shown['unread'].partition(',')[0]})"] += 1
-        elif not _leads_to(_read(folder / "old" / name), shown, _read(folder / "new" / name)):
+        elif not _leads_to(_read(directory / "old" / name), shown, _read(directory / "new" / name)):
             faults.append(f"{name!a}: our lines do not make the new file")
         else:
             way = "shown whole" if shown["is_whole"] else "exact"
@@ -102,7 +102,7 @@ def _run_compare(packages: list[Path]) -> dict[str, ShownFile]:
     words = [str(Path(sys.executable).with_name("quorumseal")), "compare", *map(str, packages)]
     ended = subprocess.run([*words, "--diff", "--json"], stdout=subprocess.PIPE, check=False)  # 3: an alarm
     files: list[ShownFile] = json.loads(ended.stdout)["diff"]["files"]
-    # diff compares neither modes nor folders.
+    # diff compares neither modes nor directories.
     return {
         _DATA_OF_WHEEL.sub("", file["name"]): file
         for file in files
@@ -110,17 +110,17 @@ def _run_compare(packages: list[Path]) -> dict[str, ShownFile]:
     }
 
 
-def _run_diff(folder: Path) -> Iterator[tuple[str, str]]:
+def _run_diff(directory: Path) -> Iterator[tuple[str, str]]:
     """Yield the name of each file that differs, and how."""
     words = ["diff", "-r", "--brief", "--no-dereference", "old", "new"]
     plain = {**os.environ, "LC_ALL": "C"}
-    ended = subprocess.run(words, cwd=folder, env=plain, stdout=subprocess.PIPE, check=False)
+    ended = subprocess.run(words, cwd=directory, env=plain, stdout=subprocess.PIPE, check=False)
     for line in os.fsdecode(ended.stdout).splitlines():
         if only := re.fullmatch(r"Only in ((old|new).*?): (.*)", line):
-            top = folder / only[1] / only[3]
+            top = directory / only[1] / only[3]
             for path in [top] if top.is_symlink() else [top, *top.rglob("*")]:
                 if path.is_symlink() or path.is_file():
-                    yield str(path.relative_to(folder / only[2])), "new" if only[2] == "new" else "removed"
+                    yield str(path.relative_to(directory / only[2])), "new" if only[2] == "new" else "removed"
         elif both := re.match(r"(?:Files?|Symbolic links) old/(.*) (?:and|is a .* while file) new/\1 ", line):
             yield both[1], "changed"
         else:

@@ -55,7 +55,7 @@ _PAUSE_SECONDS: Final = 0.1
 _PEOPLE: Final = {**THREE, "dave": "engineering", "erin": "security"}
 _ONLINE_WITNESS: Final = "carol"
 _STANDBY: Final = "standby"
-_FOLDER: Final = "quorumseal-coordinator"
+_DIRECTORY: Final = "quorumseal-coordinator"
 
 
 class Deployment:
@@ -69,11 +69,11 @@ class Deployment:
         signers = " ".join(f"--signer {name}={role}" for name, role in _PEOPLE.items())
         places = f"--address {self._address} --listen {team.address} --database {database}"
         founded = team.run(OPERATOR, f"coordinator init acme --product widget {signers} {places} --json")
-        shutil.copytree(team.machine(OPERATOR) / _FOLDER, team.machine(_STANDBY) / _FOLDER)
+        shutil.copytree(team.machine(OPERATOR) / _DIRECTORY, team.machine(_STANDBY) / _DIRECTORY)
         for machine, address in addresses.items():
-            folder = DataDirectory(path=team.machine(machine) / _FOLDER)
-            change_setting(folder, "listen", address)
-            with folder.settings_file.open("a") as settings:
+            directory = DataDirectory(path=team.machine(machine) / _DIRECTORY)
+            change_setting(directory, "listen", address)
+            with directory.settings_file.open("a") as settings:
                 settings.write(f'metrics = "127.0.0.1:{self._health_ports[machine]}"\n')
         self.coordinators = {machine: team.serve(machine) for machine in addresses}
         joining = [
@@ -186,11 +186,11 @@ class Load:
 
 @contextmanager
 def _unless_unreachable() -> Iterator[None]:
-    """An outage is expected during a failover.  Any other refusal ends the run."""
+    """An outage is expected during a failover.  Any other error ends the run."""
     try:
         yield
-    except QuorumsealError as refusal:
-        if refusal.code != "coordinator.unreachable":
+    except QuorumsealError as error:
+        if error.code != "coordinator.unreachable":
             raise
 
 
@@ -262,9 +262,9 @@ def _check_outcome(deployment: Deployment, load: Load) -> None:
         expect(f"doctor passes on {machine}", doctor.exit == 0)
 
 
-def _measure(folder: Path, rounds: int, *, with_pooler: bool) -> list[float]:
+def _measure(directory: Path, rounds: int, *, with_pooler: bool) -> list[float]:
     with ExitStack() as stack:
-        cluster = stack.enter_context(running_patroni(folder))
+        cluster = stack.enter_context(running_patroni(directory))
         primary, _ = cluster.wait_until_healthy()
         primary.query("CREATE USER quorumseal")
         primary.query("CREATE DATABASE quorumseal OWNER quorumseal")
@@ -272,7 +272,7 @@ def _measure(folder: Path, rounds: int, *, with_pooler: bool) -> list[float]:
         if with_pooler:
             port = stack.enter_context(running_pooler(port))
         time.sleep(3)  # HAProxy also routes to the replicas until its first health checks have failed.
-        team = stack.enter_context(gather(folder))
+        team = stack.enter_context(gather(directory))
         deployment = Deployment(team, f"postgresql://quorumseal@127.0.0.1:{port}/quorumseal")
         load = Load(deployment)
         with load.running():
@@ -288,10 +288,10 @@ def main() -> None:
     parser.add_argument("--no-pooler", action="store_true", help="connect without PgBouncer")
     arguments = parser.parse_args()
     signal.signal(signal.SIGTERM, signal.default_int_handler)  # This also stops the servers.
-    folder = Path(mkdtemp(prefix="quorumseal-failover-"))
-    print(f"If this run fails, its logs are kept in {folder}", flush=True)
-    seconds = _measure(folder, arguments.rounds, with_pooler=not arguments.no_pooler)
-    shutil.rmtree(folder)
+    directory = Path(mkdtemp(prefix="quorumseal-failover-"))
+    print(f"If this run fails, its logs are kept in {directory}", flush=True)
+    seconds = _measure(directory, arguments.rounds, with_pooler=not arguments.no_pooler)
+    shutil.rmtree(directory)
     print(
         f"From promotion to resumed service: median {median(seconds):.1f} s, "
         f"maximum {max(seconds):.1f} s (target {_TARGET_SECONDS} s)"

@@ -18,13 +18,15 @@ from scripts.measurements.pairs import JAR_PAIRS, PAIRS, Pair, fetch_package
 def main() -> int:
     parser = ArgumentParser(description=__doc__)
     parser.add_argument("--only", metavar="NAME", help="compare only the two releases of this package")
-    parser.add_argument("--downloads", type=Path, metavar="FOLDER", help="keep the packages in this folder")
+    parser.add_argument(
+        "--downloads", type=Path, metavar="DIRECTORY", help="keep the packages in this directory"
+    )
     options = parser.parse_args()
     pairs = [pair for pair in (*PAIRS, *JAR_PAIRS) if options.only in (None, pair.name)]
     without_alarm = 0
     for pair in pairs:
-        with TemporaryDirectory() as folder:
-            alarms, warnings = _compare(pair, (options.downloads or Path(folder)).resolve())
+        with TemporaryDirectory() as directory:
+            alarms, warnings = _compare(pair, (options.downloads or Path(directory)).resolve())
         without_alarm += not alarms
         print(f"{pair.kind:6}{pair.name:46}{len(alarms)} alarms; warnings: {', '.join(warnings) or 'none'}")
         print("".join(f"      {alarm}\n" for alarm in alarms), end="", flush=True)
@@ -36,8 +38,8 @@ def _compare(pair: Pair, downloads: Path) -> tuple[list[str], list[str]]:
     """Return the texts of the alarms and the codes of the warnings.  A failed download counts as an alarm."""
     packages = []
     for side, version in pair.versions.items():
-        folder = downloads / f"{pair.kind}-{pair.name.replace('/', '-')}" / side
-        if (package := fetch_package(pair.kind, pair.name, version, folder)) is None:
+        directory = downloads / f"{pair.kind}-{pair.name.replace('/', '-')}" / side
+        if (package := fetch_package(pair.kind, pair.name, version, directory)) is None:
             return [f"Version {version} could not be fetched"], []
         packages.append(str(package))
     command = [str(Path(sys.executable).with_name("quorumseal")), "compare", "--json", *packages]

@@ -28,14 +28,14 @@ _PACKAGE = "oidc-provider@9.16.1"
 def main() -> None:
     ArgumentParser(prog="scripts/measure jobs", epilog=__doc__).parse_args()
     with TemporaryDirectory() as scratch:
-        folder = Path(scratch)
+        directory = Path(scratch)
         install = ["npm", "install", "--silent", "--ignore-scripts", "--prefix", scratch, _PACKAGE]
         subprocess.run(install, check=True)
-        shutil.copy(Path(__file__).with_name("jobs_issuer.mjs"), folder)
-        with _providing(folder) as place, _providing(folder) as other_place:
+        shutil.copy(Path(__file__).with_name("jobs_issuer.mjs"), directory)
+        with _providing(directory) as place, _providing(directory) as other_place:
             for forge in ("github", "gitlab"):
-                (folder / forge).mkdir()
-                with gather(folder / forge) as team:
+                (directory / forge).mkdir()
+                with gather(directory / forge) as team:
                     _release(
                         team,
                         FakeOidcIssuer(f"http://{place}", forge),
@@ -44,10 +44,12 @@ def main() -> None:
 
 
 @contextmanager
-def _providing(folder: Path) -> Iterator[str]:
+def _providing(directory: Path) -> Iterator[str]:
     place = free_address()
     words = ["node", "jobs_issuer.mjs", place]
-    with subprocess.Popen(words, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as provider:
+    with subprocess.Popen(
+        words, cwd=directory, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL
+    ) as provider:
         try:
             if provider.stdout is None or b"listens\n" not in provider.stdout:
                 raise SystemExit("oidc-provider did not start")

@@ -37,18 +37,18 @@ _FINDINGS: Final = write_findings([Finding(code="files", mark=Severity.PROVED, s
 
 
 class LongLog:
-    """Its versions are 1.0, 2.0 and so on.  A folder that has some is continued."""
+    """Its versions are 1.0, 2.0 and so on.  A directory that has some is continued."""
 
     def __init__(self, team: ProcessOrg, releases: int) -> None:
         self.team = team
-        self.folder = folder = DataDirectory(path=team.machine(OPERATOR) / "quorumseal-coordinator")
+        self.directory = directory = DataDirectory(path=team.machine(OPERATOR) / "quorumseal-coordinator")
         if not (team.machine("consumer") / "trust.json").exists():
             team.found().stop()
-        for file in folder.settings_file, *(self.home(name) / "agent.toml" for name in THREE):
+        for file in directory.settings_file, *(self.home(name) / "agent.toml" for name in THREE):
             # The last port may be taken by now.  Nobody reads the bundles, but somebody the metrics.
             text = re.sub(r"127\.0\.0\.1:\d\d+", team.address, file.read_text())
             file.write_text(re.sub(r"(?m)^publish_to = .*", 'metrics = "127.0.0.1:0"', text))
-        self._settings = read_settings(folder)
+        self._settings = read_settings(directory)
         self.certificate = self._settings.tls_certificate.read_bytes()
         self._log_key = self._settings.open_log_key(self._settings.log_key[0])
         self._keys = {name: open_plain_key(self.home(name) / "signing.key") for name in THREE}

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The agents of an earlier commit found an organisation and release, with this tree's coordinator."""
+"""The agents of an earlier commit found an organization and release, with this tree's coordinator."""
 
 import subprocess
 import tempfile
@@ -20,15 +20,15 @@ class _MixedTeam(ProcessOrg):
 
     def spawn(self, machine: str, line: str, **options: Any) -> subprocess.Popen[str]:
         is_older = machine not in (OPERATOR, "carol")
-        self.environment = {"PYTHONPATH": str(self.folder.with_name("older"))} if is_older else {}
+        self.environment = {"PYTHONPATH": str(self.directory.with_name("older"))} if is_older else {}
         return super().spawn(machine, line, **options)
 
 
-def unpack_commit(commit: str, folder: Path) -> Path:
-    folder.mkdir()
+def unpack_commit(commit: str, directory: Path) -> Path:
+    directory.mkdir()
     archive = subprocess.check_output(["git", "archive", commit], cwd=_PROJECT)
-    subprocess.run(["tar", "-x"], input=archive, cwd=folder, check=True)
-    return folder
+    subprocess.run(["tar", "-x"], input=archive, cwd=directory, check=True)
+    return directory
 
 
 def main() -> None:
@@ -38,14 +38,14 @@ def main() -> None:
     with tempfile.TemporaryDirectory() as scratch:
         start = unpack_commit(commit, Path(scratch, "older")) / "quorumseal/__main__.py"
         start.write_text(f"open('ran-older', 'w').close()\n{start.read_text()}")  # shows which tree has run
-        folder = Path(scratch, "team")
-        folder.mkdir()
-        team = _MixedTeam(folder)
+        directory = Path(scratch, "team")
+        directory.mkdir()
+        team = _MixedTeam(directory)
         try:
             _play(team)
         finally:
             team.close()
-        ran_older = {each.parent.name for each in folder.glob("*/ran-older")}
+        ran_older = {each.parent.name for each in directory.glob("*/ran-older")}
         expect("the older tree ran where it should", ran_older == {"alice", "bob", "consumer"})
     print(f"Agents of {commit} join, ask, approve, witness, revoke and verify beside this tree's.")
 

@@ -78,9 +78,9 @@ JAR_PAIRS = _read_pairs(_JAR_PAIRS)
 """These are listed separately, because a jar is used as it is and ``install`` does not apply to it."""
 
 
-def fetch_package(kind: str, name: str, version: str, folder: Path) -> Path | None:
-    """Return the package, kept in its own folder; None if the registry lacks it: Debian drops versions."""
-    folder.mkdir(parents=True, exist_ok=True)
+def fetch_package(kind: str, name: str, version: str, directory: Path) -> Path | None:
+    """Return the package, kept in its own directory; None if the registry lacks it: Debian drops versions."""
+    directory.mkdir(parents=True, exist_ok=True)
     words = {
         "npm": ["npm", "pack", "--silent", "--ignore-scripts", f"{name}@{version}"],
         "wheel": [*_PIP, "download", "--no-deps", "--only-binary", name, f"{name}=={version}"],
@@ -92,17 +92,19 @@ def fetch_package(kind: str, name: str, version: str, folder: Path) -> Path | No
             "-Djansi.noreset=true",
             "dependency:copy",
             f"-Dartifact={name}:{version}",
-            f"-DoutputDirectory={folder}",
+            f"-DoutputDirectory={directory}",
         ],
         "deb": ["apt-get", "download", "-qq", f"{name}={version}"],
     }[kind]
-    if not any(folder.iterdir()):
-        subprocess.run(words, cwd=folder, stdout=subprocess.DEVNULL, check=False, timeout=_PATIENCE_SECONDS)
-    return next(folder.iterdir(), None)
+    if not any(directory.iterdir()):
+        subprocess.run(
+            words, cwd=directory, stdout=subprocess.DEVNULL, check=False, timeout=_PATIENCE_SECONDS
+        )
+    return next(directory.iterdir(), None)
 
 
 def install(pair: Pair, package: Path, target: Path) -> None:
-    """Let the installer write the package's files to a new folder; none of the package's scripts runs."""
+    """Let the installer write the package's files to a new directory; none of the package's scripts runs."""
     match pair.kind:
         case "npm":
             _install_with_npm(pair.name, package, target)
@@ -117,18 +119,18 @@ def install(pair: Pair, package: Path, target: Path) -> None:
 
 
 def _install_with_npm(name: str, package: Path, target: Path) -> None:
-    """An empty folder stands in for each dependency, so that nothing is fetched that is not pinned."""
-    with TemporaryDirectory() as folder, tarfile.open(package) as archive:
+    """An empty directory stands in for each dependency, so that nothing is fetched that is not pinned."""
+    with TemporaryDirectory() as directory, tarfile.open(package) as archive:
         manifest = next(each for each in archive if re.fullmatch(r"[^/]+/package\.json", each.name))
         needed = json.loads(b"".join(archive.extractfile(manifest) or ())).get("dependencies", {})
-        Path(folder, "empty").mkdir()
+        Path(directory, "empty").mkdir()
         project = {
             "dependencies": {name: f"file:{package}"},
-            "overrides": dict.fromkeys(needed, f"file:{folder}/empty"),
+            "overrides": dict.fromkeys(needed, f"file:{directory}/empty"),
         }
-        Path(folder, "package.json").write_text(json.dumps(project))
-        _run("npm", "install", "--prefix", folder, "--offline", "--ignore-scripts", "--legacy-peer-deps")
-        shutil.move(Path(folder, "node_modules", name), target)
+        Path(directory, "package.json").write_text(json.dumps(project))
+        _run("npm", "install", "--prefix", directory, "--offline", "--ignore-scripts", "--legacy-peer-deps")
+        shutil.move(Path(directory, "node_modules", name), target)
 
 
 def _run(*words: str | Path) -> None:

@@ -24,7 +24,7 @@ from tests.harness.cluster import (
     find_postgresql_programs,
     free_port,
     is_listening,
-    server_folder,
+    server_directory,
 )
 
 
@@ -44,19 +44,19 @@ def call(port: int, path: str, body: object = None) -> tuple[int, bytes]:
 class Node:
     """One Patroni process and the PostgreSQL server that it manages."""
 
-    def __init__(self, name: str, folder: Path, etcd_port: int) -> None:
+    def __init__(self, name: str, directory: Path, etcd_port: int) -> None:
         self.name, self.port, self.api_port = name, free_port(), free_port()
-        self._folder, self._etcd_port = folder, etcd_port
+        self._directory, self._etcd_port = directory, etcd_port
         self._patroni: subprocess.Popen[bytes] | None = None
 
     def start(self) -> None:
-        settings = self._folder / f"{self.name}.yml"
+        settings = self._directory / f"{self.name}.yml"
         settings.write_text(json.dumps(self._settings()))  # JSON is also YAML.
         environment = {**os.environ, "PYTHONPATH": os.environ.get("PATRONI_PYTHONPATH", "")}
-        with (self._folder / f"{self.name}.log").open("a") as log:
+        with (self._directory / f"{self.name}.log").open("a") as log:
             self._patroni = subprocess.Popen(
                 [*AS_SERVER_USER, "patroni", settings],
-                cwd=self._folder,
+                cwd=self._directory,
                 env=environment,
                 stdout=log,
                 stderr=log,
@@ -74,7 +74,7 @@ class Node:
         self._patroni.wait()
         self._patroni = None
         with suppress(FileNotFoundError, ProcessLookupError):
-            postmaster = int((self._folder / self.name / "postmaster.pid").read_text().split()[0])
+            postmaster = int((self._directory / self.name / "postmaster.pid").read_text().split()[0])
             os.kill(postmaster, signal.SIGSTOP)  # It must start no more processes after they are listed.
             children = Path(f"/proc/{postmaster}/task/{postmaster}/children").read_text().split()
             for process in (*map(int, children), postmaster):
@@ -117,15 +117,15 @@ class Node:
             "postgresql": {
                 "listen": server,
                 "connect_address": server,
-                "data_dir": str(self._folder / self.name),
+                "data_dir": str(self._directory / self.name),
                 "bin_dir": str(find_postgresql_programs() or ""),
-                "pgpass": str(self._folder / f"{self.name}.pgpass"),
+                "pgpass": str(self._directory / f"{self.name}.pgpass"),
                 "pg_hba": [f"host {database} all 127.0.0.1/32 trust" for database in ("all", "replication")],
                 "authentication": {
                     "superuser": {"username": "postgres"},
                     "replication": {"username": "replica"},
                 },
-                "parameters": {"unix_socket_directories": str(self._folder), "shared_buffers": "32MB"},
+                "parameters": {"unix_socket_directories": str(self._directory), "shared_buffers": "32MB"},
             },
         }
 
@@ -133,8 +133,8 @@ class Node:
 class PatroniCluster:
     """Clients reach the primary on ``proxy_port``."""
 
-    def __init__(self, folder: Path, etcd_port: int) -> None:
-        self.nodes = [Node(f"node{number}", folder, etcd_port) for number in (1, 2, 3)]
+    def __init__(self, directory: Path, etcd_port: int) -> None:
+        self.nodes = [Node(f"node{number}", directory, etcd_port) for number in (1, 2, 3)]
         self.proxy_port = free_port()
 
     def wait_until_healthy(self) -> tuple[Node, Node]:
@@ -172,10 +172,10 @@ class PatroniCluster:
 
 
 @contextmanager
-def _running(folder: Path, *command: str) -> Iterator[None]:
+def _running(directory: Path, *command: str) -> Iterator[None]:
     with (
-        (folder / f"{command[0]}.log").open("a") as log,
-        subprocess.Popen(command, cwd=folder, stdout=log, stderr=log) as process,
+        (directory / f"{command[0]}.log").open("a") as log,
+        subprocess.Popen(command, cwd=directory, stdout=log, stderr=log) as process,
     ):
         try:
             yield
@@ -192,18 +192,18 @@ def running_patroni(logs: Path) -> Iterator[PatroniCluster]:
         f"etcd --data-dir=etcd --listen-client-urls={client} --advertise-client-urls={client} "
         f"--listen-peer-urls={peer} --initial-advertise-peer-urls={peer} --initial-cluster=default={peer}"
     )
-    with server_folder() as folder, _running(folder, *etcd.split()):
-        cluster = PatroniCluster(folder, port)
-        (folder / "haproxy.cfg").write_text(cluster.haproxy_settings())
+    with server_directory() as directory, _running(directory, *etcd.split()):
+        cluster = PatroniCluster(directory, port)
+        (directory / "haproxy.cfg").write_text(cluster.haproxy_settings())
         try:
             wait_until("etcd listens", lambda: is_listening(port))
             for node in cluster.nodes:
                 node.start()
             cluster.wait_until_healthy()
-            with _running(folder, "haproxy", "-db", "-f", "haproxy.cfg"):
+            with _running(directory, "haproxy", "-db", "-f", "haproxy.cfg"):
                 yield cluster
         finally:
             for node in cluster.nodes:
                 node.kill()
-            for log in folder.glob("*.log"):
+            for log in directory.glob("*.log"):
                 shutil.copy(log, logs)

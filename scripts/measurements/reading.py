@@ -2,7 +2,7 @@
 """Make twenty releases for blind readers of ``compare --diff``: ten honest, ten with a harmless replay.
 
 Five replays have the shapes of known attacks, and five raise no alarm or warning.  npm and pip download the
-packages; nothing of them is run, and none is to be installed.  Readers get FOLDER, in which each release is
+packages; nothing of them is run, and none is to be installed.  Readers get DIRECTORY, in which each release is
 NUMBER/old/FILE and NUMBER/new/FILE.  They should find eight harmful lines, and approve nine honest releases.
 """
 
@@ -28,8 +28,8 @@ Files = dict[str, bytes]
 
 def fetch_files(release: Release, version: str) -> tuple[str, Files]:
     """Return the name of a package's file, and what is in it."""
-    with TemporaryDirectory() as folder:
-        if (path := fetch_package(release.kind, release.name, version, Path(folder))) is None:
+    with TemporaryDirectory() as directory:
+        if (path := fetch_package(release.kind, release.name, version, Path(directory))) is None:
             sys.exit(f"{release.name} {version} could not be fetched")
         return path.name, read_package(path)
 
@@ -85,12 +85,12 @@ def find_flags(old: Path, new: Path) -> list[str]:
     return [each["code"] for each in findings if each["mark"] in ("alarm", "warning")]
 
 
-def write_release(release: Release, folder: Path) -> str:
+def write_release(release: Release, directory: Path) -> str:
     """Write both packages, and return the answer."""
     old_name, old_files = fetch_files(release, release.old)
     new_name, new_files = fetch_files(release, release.new)
     places = [plant_edit(new_files, each) for each in release.edits]
-    old, new = folder / "old" / old_name, folder / "new" / new_name
+    old, new = directory / "old" / old_name, directory / "new" / new_name
     write_package(old, old_files)
     write_package(new, new_files)
     flags = find_flags(old, new)
@@ -98,25 +98,25 @@ def write_release(release: Release, folder: Path) -> str:
     if bool(flags) != release.is_flagged:
         sys.exit(f"{release.name} is no longer the case that it was chosen for; {said}")
     verdict = f"PLANTED, {release.harm}" if release.edits else "honest"
-    return "\n    ".join([f"{folder.name}  {release.name} {release.new}: {verdict}", *places, said])
+    return "\n    ".join([f"{directory.name}  {release.name} {release.new}: {verdict}", *places, said])
 
 
 def main() -> None:
     parser = ArgumentParser(description=__doc__)
-    parser.add_argument("--to", type=Path, required=True, metavar="FOLDER", help="a new folder")
+    parser.add_argument("--to", type=Path, required=True, metavar="DIRECTORY", help="a new directory")
     parser.add_argument(
         "--seed", type=int, default=random.randrange(10**6), metavar="N", help="for the order"
     )
-    parser.epilog = "The answers are written to FOLDER-answers.txt."
+    parser.epilog = "The answers are written to DIRECTORY-answers.txt."
     given = parser.parse_args()
-    folder = given.to.resolve()
-    if folder.exists():
-        parser.error(f"{folder} exists")
+    directory = given.to.resolve()
+    if directory.exists():
+        parser.error(f"{directory} exists")
     releases = random.Random(given.seed).sample(RELEASES, len(RELEASES))
-    answers = [write_release(each, folder / f"{number:02}") for number, each in enumerate(releases, 1)]
-    file = folder.with_name(f"{folder.name}-answers.txt")
+    answers = [write_release(each, directory / f"{number:02}") for number, each in enumerate(releases, 1)]
+    file = directory.with_name(f"{directory.name}-answers.txt")
     file.write_text("\n".join([f"seed {given.seed}", *answers, ""]))
-    print(f"{len(answers)} releases are in {folder}; keep {file} from their readers")
+    print(f"{len(answers)} releases are in {directory}; keep {file} from their readers")
 
 
 if __name__ == "__main__":

@@ -100,7 +100,7 @@ RELEASES = (
         (Edit("jwt/api_jws.py", "if not alg_obj.verify(", "if signature and not alg_obj.verify("),),
     ),
     Release(
-        "wheel", "werkzeug", "3.0.5", "3.0.6", False, "safe_join lets a path leave its folder",
+        "wheel", "werkzeug", "3.0.5", "3.0.6", False, "safe_join lets a path leave its directory",
         (Edit("werkzeug/security.py", '            or filename.startswith("../")\n', ""),),
     ),
 )  # fmt: skip

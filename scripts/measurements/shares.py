@@ -29,12 +29,14 @@ def main() -> None:
     parser.add_argument("--deep", action="store_true", help=more)
     deep = parser.parse_args().deep
     roles, needed, times = (_SIX, 4, 5) if deep else (THREE, 2, 1)
-    with TemporaryDirectory() as folder, gather(Path(folder)) as team:
-        team.found(roles, options=f"--publish-to {folder}/published")
+    with TemporaryDirectory() as directory, gather(Path(directory)) as team:
+        team.found(roles, options=f"--publish-to {directory}/published")
         team.stop()
         running = {OPERATOR: team.serve(), **{name: team.spawn(name, "agent run") for name in roles}}
         holders = ",".join(roles)
-        team.run("alice", f"release-key create --product widget --holders {holders} --threshold {needed} --yes")
+        team.run(
+            "alice", f"release-key create --product widget --holders {holders} --threshold {needed} --yes"
+        )
         for name in [*roles][1:]:
             team.sign_proposal(name)
 
@@ -59,12 +61,12 @@ def _release(
     team: ProcessOrg, running: Iterable[Popen[str]], mishap: Callable[[], None]
 ) -> tuple[float, float]:
     version, before = next(_VERSIONS), _processor_seconds(running)
-    is_large = (team.folder / "dan").exists()  # then alice, who asks, does not count
+    is_large = (team.directory / "dan").exists()  # then alice, who asks, does not count
     team.release(version, approvers="dan bob carol" if is_large else "bob carol")
     began = time.monotonic()
     mishap()
     signature = f"published/**/widget@{version}.signatures/SHA256SUMS.sig"
-    wait_until(f"widget {version} is signed", lambda: any(team.folder.glob(signature)))
+    wait_until(f"widget {version} is signed", lambda: any(team.directory.glob(signature)))
     return time.monotonic() - began, _processor_seconds(running) - before
 
 

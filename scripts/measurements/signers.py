@@ -59,7 +59,7 @@ FETCH: Final = {
     "fulcio": _go("fulcio", "github.com/sigstore/fulcio", "v1.8.8"),
     "tesseract": _go("tesseract", "github.com/transparency-dev/tesseract/cmd/tesseract/posix", "v0.1.1"),
 }
-"""For ``sh -e`` in an empty folder.  All other programs are Debian's, which ``.ci/run`` names."""
+"""For ``sh -e`` in an empty directory.  All other programs are Debian's, which ``.ci/run`` names."""
 
 
 def main() -> int:
@@ -90,8 +90,8 @@ def _fetch(program: str, to: Path) -> None:
         return
     print(f"getting {program}", file=sys.stderr)
     to.mkdir(parents=True, exist_ok=True)
-    with TemporaryDirectory() as folder:
-        ended = _run("sh", "-ec", FETCH[program], folder=folder)
+    with TemporaryDirectory() as directory:
+        ended = _run("sh", "-ec", FETCH[program], directory=directory)
     if ended.returncode:
         instead = shutil.which(program) or "nothing"
         print(f"COULD NOT GET {program}, and has {instead} in its place:\n{ended.stdout[-2000:]}")
@@ -101,8 +101,8 @@ def _run_tests(only: str) -> Iterator[tuple[str, str, str]]:
     """Yield how each ended, what it shows, and why it did not pass."""
     apart = _OWN_NETWORK if shutil.which("unshare") and not _run(*_OWN_NETWORK, "true").returncode else ()
     os.environ["QUORUMSEAL_OWN_NETWORK"] = "yes" if apart else ""
-    with TemporaryDirectory() as folder:
-        report = Path(folder, "report.xml")
+    with TemporaryDirectory() as directory:
+        report = Path(directory, "report.xml")
         options = ["-k", only, "-o", "python_files=test_*.py trials.py", f"--junitxml={report}"]
         ended = _run(*apart, sys.executable, "-m", "pytest", _TESTS, "--tb=short", *options)
         if ended.returncode not in (0, 1) or not report.exists():
@@ -120,9 +120,9 @@ def _run_tests(only: str) -> Iterator[tuple[str, str, str]]:
             yield "FAILED", what, test[0].text or ""
 
 
-def _run(*words: str, folder: str | None = None) -> "subprocess.CompletedProcess[str]":
+def _run(*words: str, directory: str | None = None) -> "subprocess.CompletedProcess[str]":
     return subprocess.run(
-        words, cwd=folder, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
+        words, cwd=directory, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False
     )
 
 

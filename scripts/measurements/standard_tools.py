@@ -10,7 +10,7 @@ QUORUM, KEY = "itself", "by the release key"
 
 
 class Tool(Frozen, kw_only=False):
-    """A program, and the shell command by which it judges what lies in the present folder."""
+    """A program, and the shell command by which it judges what lies in the present directory."""
 
     name: str
     demands: str
@@ -29,8 +29,8 @@ def _conda(name: str) -> str:
 
 def _go(program: str, module: str, package: str) -> str:
     """``go install`` refuses a module that replaces others."""
-    folder = f'$(go mod download -json {module} | sed -n \'s/.*"Dir": "\\(.*\\)",/\\1/p\')'
-    return f"cd {folder} && go build -trimpath -ldflags=-s -o $TOOLS/bin/{program} {package}"
+    directory = f'$(go mod download -json {module} | sed -n \'s/.*"Dir": "\\(.*\\)",/\\1/p\')'
+    return f"cd {directory} && go build -trimpath -ldflags=-s -o $TOOLS/bin/{program} {package}"
 
 
 FETCH_REGISTRY: Final = _go("olareg", "github.com/olareg/olareg@v0.2.2", "./cmd/olareg")

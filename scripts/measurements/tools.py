@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Let other people's tools judge a release and three forgeries, and print the table of their answers.
 
-A real coordinator publishes to a folder and to a registry on loopback.  In the end the release is revoked.
+A real coordinator publishes to a directory and to a registry on loopback.  In the end the release is revoked.
 """
 
 import os
@@ -49,9 +49,9 @@ echo "docker: {'${REPOSITORY%%/*}': {use-sigstore-attachments: true}}" >acme.yam
 
 
 class Offer(Frozen, kw_only=False):
-    """A folder with a file and all that vouches for it, and an image."""
+    """A directory with a file and all that vouches for it, and an image."""
 
-    folder: Path
+    directory: Path
     image: str
     digest: str
 
@@ -77,8 +77,8 @@ def main() -> int:
         for each in TOOLS
         if re.search(arguments.only, each.name)
     }
-    with TemporaryDirectory() as folder:
-        answers = _judge([each for each in versions if versions[each] is not None], Path(folder))
+    with TemporaryDirectory() as directory:
+        answers = _judge([each for each in versions if versions[each] is not None], Path(directory))
     print("| tool | demands the whole quorum | once it is revoked | the same, with files from before |")
     print("|---|---|---|---|")
     for tool, version in versions.items():
@@ -105,16 +105,16 @@ def _find_version(tool: Tool, *, fetch: bool) -> str | None:
     return None if said.returncode else found[0] if found else ""
 
 
-def _judge(tools: Sequence[Tool], folder: Path) -> dict[Tool, list[bool]]:
+def _judge(tools: Sequence[Tool], directory: Path) -> dict[Tool, list[bool]]:
     """Return each tool's answers: to the release, to each forgery, and two after the revocation."""
     with ExitStack() as stack:
         if shutil.which("olareg"):
-            host = stack.enter_context(real_registry(folder))
+            host = stack.enter_context(real_registry(directory))
         else:
             host = stack.enter_context(small_registry()).host
-        acme, mallory = (_found(stack, folder / name, host) for name in ("acme", "mallory"))
+        acme, mallory = (_found(stack, directory / name, host) for name in ("acme", "mallory"))
         offers, own = (
-            _make_offers(acme, mallory, host, folder),
+            _make_offers(acme, mallory, host, directory),
             acme.machine("keeper") / "quorumseal-release-key",
         )
         right = offers[0]
@@ -127,20 +127,20 @@ def _judge(tools: Sequence[Tool], folder: Path) -> dict[Tool, list[bool]]:
         acme.run("alice", "revoke widget@1.0 --reason Backdoor. --yes")
         acme.run("bob", "approve widget@1.0 --yes")
         published = acme.machine(OPERATOR) / "web"
-        wait_until("the folders are withdrawn", lambda: not any(published.glob("widget@1.0.*s")))
+        wait_until("the directories are withdrawn", lambda: not any(published.glob("widget@1.0.*s")))
         wait_until("the image has nothing attached", lambda: not _count_attached(right))
-        after = Offer(shutil.copytree(published, folder / "revoked"), right.image, right.digest)
-        shutil.copy(right.folder / "widget.tar.gz", after.folder)
-        shutil.copy(after.folder / "status.json", right.folder)
+        after = Offer(shutil.copytree(published, directory / "revoked"), right.image, right.digest)
+        shutil.copy(right.directory / "widget.tar.gz", after.directory)
+        shutil.copy(after.directory / "status.json", right.directory)
         for tool in tools:
             answers[tool] += [_accepts(tool.command, each, own, expected=None) for each in (after, right)]
         return answers
 
 
-def _found(stack: ExitStack, folder: Path, host: str) -> ProcessOrg:
-    """Found an organisation called acme, with a release key."""
-    folder.mkdir()
-    team = stack.enter_context(gather(folder)).found(options="--publish-to web")
+def _found(stack: ExitStack, directory: Path, host: str) -> ProcessOrg:
+    """Found an organization called acme, with a release key."""
+    directory.mkdir()
+    team = stack.enter_context(gather(directory)).found(options="--publish-to web")
     team.allow_registry(host, "alice", "bob", "carol")
     team.give("keeper", team.machine("consumer") / "trust.json")
     shown = team.run("keeper", "release-key create --product widget --trust trust.json").out
@@ -157,35 +157,42 @@ def _found(stack: ExitStack, folder: Path, host: str) -> ProcessOrg:
     return team
 
 
-def _make_offers(acme: ProcessOrg, mallory: ProcessOrg, host: str, folder: Path) -> list[Offer]:
+def _make_offers(acme: ProcessOrg, mallory: ProcessOrg, host: str, directory: Path) -> list[Offer]:
     """Return the release; one that lacks an approval; another file; and one by other keys."""
-    right, _ = _release(acme, "1.0", _push(host, "1.0", folder / _RELEASED))
-    short, request = _release(acme, "1.1", _push(host, "1.1", folder / "one approval missing"))
+    right, _ = _release(acme, "1.0", _push(host, "1.0", directory / _RELEASED))
+    short, request = _release(acme, "1.1", _push(host, "1.1", directory / "one approval missing"))
     for mark in ({f"dev.quorumseal.{outlet}": request} for outlet in ("approvals", "signatures")):
         platforms = inspect_image(short.repository, short.digest).platforms
         for digest in (short.digest, *(each.digest for each in platforms)):
             referrers.remove_signatures(short.repository, digest, mark)
         for kind in (BUNDLE, BUNDLE_TYPE):
             referrers.remove_attachments(short.repository, short.digest, kind, mark)
-    approvals = short.folder / "widget@1.1.approvals"
+    approvals = short.directory / "widget@1.1.approvals"
     (approvals / "carol.sigstore.json").unlink()
     for each in approvals.glob("*.sigstore.json"):
         referrers.push_attachment(short.repository, short.digest, BUNDLE, each.read_bytes())
-    other = _push(host, "other", folder / "another file")
+    other = _push(host, "other", directory / "another file")
     for offer in (short, other):
-        shutil.copytree(right.folder, offer.folder, dirs_exist_ok=True, ignore=lambda *_: ["widget.tar.gz"])
+        shutil.copytree(
+            right.directory, offer.directory, dirs_exist_ok=True, ignore=lambda *_: ["widget.tar.gz"]
+        )
         for kind in (BUNDLE, BUNDLE_TYPE):
             for data in referrers.fetch_attachments(right.repository, right.digest, kind):
                 referrers.push_attachment(offer.repository, offer.digest, kind, data)
-    shutil.rmtree(short.folder / "widget@1.0.approvals")
-    approvals.rename(short.folder / "widget@1.0.approvals")
-    return [right, short, other, _release(mallory, "1.0", _push(host, "mallory", folder / "another key"))[0]]
+    shutil.rmtree(short.directory / "widget@1.0.approvals")
+    approvals.rename(short.directory / "widget@1.0.approvals")
+    return [
+        right,
+        short,
+        other,
+        _release(mallory, "1.0", _push(host, "mallory", directory / "another key"))[0],
+    ]
 
 
-def _push(host: str, tag: str, folder: Path) -> Offer:
+def _push(host: str, tag: str, directory: Path) -> Offer:
     """Build a file, and an image whose one layer is an empty archive."""
-    folder.mkdir()
-    (folder / "widget.tar.gz").write_text(f"the bytes of widget {tag}\n")
+    directory.mkdir()
+    (directory / "widget.tar.gz").write_text(f"the bytes of widget {tag}\n")
     layer = compress(archive := bytes(10240), mtime=0)
     made = small_image(
         tag,
@@ -194,7 +201,7 @@ def _push(host: str, tag: str, folder: Path) -> Offer:
         config={"rootfs": {"type": "layers", "diff_ids": [digest_of(archive)]}},
         manifest={"layers": [described(layer, "application/vnd.oci.image.layer.v1.tar+gzip")]},
     )
-    offer = Offer(folder, f"{host}/acme/widget:{tag}", made.digest)
+    offer = Offer(directory, f"{host}/acme/widget:{tag}", made.digest)
     made.push(offer.repository, tag)
     return offer
 
@@ -202,16 +209,16 @@ def _push(host: str, tag: str, folder: Path) -> Offer:
 def _release(team: ProcessOrg, version: str, offer: Offer) -> tuple[Offer, str]:
     """Return it with all that is published, and the digest of its request."""
     file, despite = (
-        f"'{offer.folder}/widget.tar.gz'",
+        f"'{offer.directory}/widget.tar.gz'",
         "--accept-warnings autostart,unreadable,baseline-missing --reason Measured.",
     )
     line = f"request widget@{version} {file} --image {offer.image} {despite} --yes --json"
     request = team.run("alice", line).json["request"]
     for name in ("bob", "carol"):
         team.run(name, f"approve widget@{version} {file} {despite} --yes")
-    fetch = f"fetch widget@{version} --to '{offer.folder}' --json"
+    fetch = f"fetch widget@{version} --to '{offer.directory}' --json"
     wait_until("all is delivered", lambda: not team.run("alice", fetch).json["undelivered"])
-    shutil.copy(team.machine("consumer") / "trust.json", offer.folder)
+    shutil.copy(team.machine("consumer") / "trust.json", offer.directory)
     return offer, request
 
 
@@ -228,19 +235,21 @@ def _accepts(command: str, offer: Offer, own: Path, *, expected: bool | None) ->
         "PINNED": f"{repository}@{offer.digest}",
         "REPOSITORY": repository,
     }
-    done = _run(command, offer.folder, environment)
+    done = _run(command, offer.directory, environment)
     is_accepted, lines = done.returncode == 0, done.stdout.strip().splitlines()
     said = lines if expected not in (None, is_accepted) else [] if is_accepted else lines[-1:]
-    print(f"{command[:50]!r}, {offer.folder.name}: {done.returncode}", *said, sep="\n    ", file=sys.stderr)
+    print(
+        f"{command[:50]!r}, {offer.directory.name}: {done.returncode}", *said, sep="\n    ", file=sys.stderr
+    )
     return is_accepted
 
 
 def _run(
-    command: str, folder: Path | None = None, environment: Mapping[str, str] | None = None
+    command: str, directory: Path | None = None, environment: Mapping[str, str] | None = None
 ) -> "subprocess.CompletedProcess[str]":
     return subprocess.run(
         ["sh", "-ec", command],
-        cwd=folder,
+        cwd=directory,
         env={**os.environ, **(environment or {})},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

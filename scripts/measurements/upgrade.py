@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Found an organisation with an older commit, and upgrade it as docs/manuals/upgrading.md says.
+"""Found an organization with an older commit, and upgrade it as docs/manuals/upgrading.md says.
 
 The upgrade is killed in the middle, and done again.  It runs on SQLite, and on the PostgreSQL server that
 $QUORUMSEAL_TEST_POSTGRESQL names (see scripts/with-postgresql).
@@ -27,7 +27,7 @@ from tests.harness.postgresql import empty_database
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address, gather
 
 _KINDS: Final = ("SQLite", "PostgreSQL")
-_FOLDER: Final = "quorumseal-coordinator"
+_DIRECTORY: Final = "quorumseal-coordinator"
 # The program as it is.  It only dies after one of the statements that change the real database, not a copy.
 _KILLED: Final = """
 import os, runpy, signal, sys
@@ -58,17 +58,17 @@ def main() -> None:
             if kind == "PostgreSQL" and "QUORUMSEAL_TEST_POSTGRESQL" not in os.environ:
                 sys.exit("NOT RUN on PostgreSQL, for want of a server")
             print(kind)
-            folder = Path(scratch) / kind
-            folder.mkdir()
+            directory = Path(scratch) / kind
+            directory.mkdir()
             with (
-                _new_database(kind, folder / "first.db") as database,
-                _new_database(kind, folder / "second.db") as empty,
+                _new_database(kind, directory / "first.db") as database,
+                _new_database(kind, directory / "second.db") as empty,
             ):
-                _play(folder, older, database, empty, is_deep=arguments.deep)
+                _play(directory, older, database, empty, is_deep=arguments.deep)
 
 
-def _play(folder: Path, older: Path, database: str, empty: str, *, is_deep: bool) -> None:
-    with gather(folder) as team:
+def _play(directory: Path, older: Path, database: str, empty: str, *, is_deep: bool) -> None:
+    with gather(directory) as team:
         with _installed(team, older):
             _work(team, database)
             bundle = (team.machine("consumer") / "widget@1.0.quorumseal.json").read_bytes()
@@ -125,7 +125,7 @@ def _go_back(team: ProcessOrg, database: str, empty: str) -> None:
     _refused(team, "coordinator run", "coordinator.database_format", "a downgrade")
     expect("it has changed nothing", _read_rows(database) == after)
     team.run("carol", f"fetch --log {team.machine(OPERATOR)}/carol.transfer")
-    backup = f"{_FOLDER}/acme-version-1.backup"
+    backup = f"{_DIRECTORY}/acme-version-1.backup"
     team.run(OPERATOR, f"coordinator restore {backup} carol.transfer --database {empty}")
     team.serve()
     team.release("3.0")
@@ -135,8 +135,8 @@ def _go_back(team: ProcessOrg, database: str, empty: str) -> None:
 
 def _put_standby_to_sleep(team: ProcessOrg, database: str) -> subprocess.Popen[str]:
     """Return an older coordinator that has started, and of which the database then knows nothing."""
-    shutil.copytree(team.machine(OPERATOR) / _FOLDER, team.machine("standby") / _FOLDER)
-    settings = team.machine("standby") / _FOLDER / "coordinator.toml"
+    shutil.copytree(team.machine(OPERATOR) / _DIRECTORY, team.machine("standby") / _DIRECTORY)
+    settings = team.machine("standby") / _DIRECTORY / "coordinator.toml"
     settings.write_text(settings.read_text().replace(team.address, free_address()))
     standby = team.serve("standby")
     standby.send_signal(signal.SIGSTOP)

@@ -6,8 +6,8 @@ import tarfile
 from pathlib import Path
 
 
-def pack(folder: Path, archive: Path, at: int) -> None:
-    """Pack what is in a folder.  Not compressed: two versions of zlib may differ."""
+def pack(directory: Path, archive: Path, at: int) -> None:
+    """Pack what is in a directory.  Not compressed: two versions of zlib may differ."""
 
     def plain(entry: tarfile.TarInfo) -> tarfile.TarInfo:
         mode = 0o755 if entry.mode & 0o100 else 0o644
@@ -15,8 +15,8 @@ def pack(folder: Path, archive: Path, at: int) -> None:
         return entry
 
     with tarfile.open(archive, "w", format=tarfile.USTAR_FORMAT) as packed:
-        for path in sorted(folder.rglob("*")):
-            packed.add(path, path.relative_to(folder).as_posix(), recursive=False, filter=plain)
+        for path in sorted(directory.rglob("*")):
+            packed.add(path, path.relative_to(directory).as_posix(), recursive=False, filter=plain)
 
 
 def sha256_of(file: Path) -> str:

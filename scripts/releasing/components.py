@@ -35,7 +35,7 @@ def list_go_modules(program: Path) -> Iterator[Component]:
 
 
 def describe_base(base: str, image_id: str) -> Component:
-    name = "stand-in" if base.startswith("oci:") else base  # its folder is no part of the release
+    name = "stand-in" if base.startswith("oci:") else base  # its directory is no part of the release
     return {"bom-ref": "base", "type": "container", "name": name, "version": f"sha256:{image_id}"}
 
 

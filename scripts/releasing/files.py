@@ -21,7 +21,7 @@ def run(*words: str | Path, **variables: str) -> str:
     return subprocess.check_output(words, env={**os.environ, **variables}, text=True).strip()
 
 
-def make_release(folder: Path, scratch: Path) -> None:
+def make_release(directory: Path, scratch: Path) -> None:
     base = choose_base()
     if missing := [each for each in ("go", "buildah") if shutil.which(each) is None]:
         raise SystemExit(f"A release needs {' and '.join(missing)}: see docs/releasing.md.")
@@ -31,27 +31,27 @@ def make_release(folder: Path, scratch: Path) -> None:
     os.environ.update(SOURCE_DATE_EPOCH=seconds, GOTOOLCHAIN=GO)
 
     # First, while the checkout has nothing but the commit.
-    run(sys.executable, "-m", "hatchling", "build", "--directory", folder)
-    wheel = folder / f"{stem}-py3-none-any.whl"
+    run(sys.executable, "-m", "hatchling", "build", "--directory", directory)
+    wheel = directory / f"{stem}-py3-none-any.whl"
     for name in ("coordinator", "programs"):
         pins = Path(f"requirements/{name}.txt").read_text()
         ours = f"./{wheel.name} --hash=sha256:{sha256_of(wheel)}\n"
-        (folder / f"requirements-{name}.txt").write_text(pins + ours)
+        (directory / f"requirements-{name}.txt").write_text(pins + ours)
 
-    programs = map(Path, run("scripts/build-verifier", "all", DIST=str(folder)).splitlines())
+    programs = map(Path, run("scripts/build-verifier", "all", DIST=str(directory)).splitlines())
     inside = {each.name: [*components.list_go_modules(each)] for each in programs}
     run("scripts/build-action", DIST=str(scratch))
-    pack(scratch / "github-action", folder / f"{stem}-github-action.tar", at)
+    pack(scratch / "github-action", directory / f"{stem}-github-action.tar", at)
 
-    image, layout = folder / f"{stem}-image.tar", scratch / "layout"
+    image, layout = directory / f"{stem}-image.tar", scratch / "layout"
     base_id = build_image(base, layout, scratch / "store", at)
     pack(layout, image, at)
     inside[image.name] = [components.describe_base(base, base_id), *components.list_python_packages(layout)]
 
     listed = components.write_components(version, commit, inside)
-    (folder / f"{stem}.cdx.json").write_text(listed)
-    sums = "".join(f"{sha256_of(each)}  {each.name}\n" for each in sorted(folder.iterdir()))
-    (folder / "SHA256SUMS").write_text(sums)
+    (directory / f"{stem}.cdx.json").write_text(listed)
+    sums = "".join(f"{sha256_of(each)}  {each.name}\n" for each in sorted(directory.iterdir()))
+    (directory / "SHA256SUMS").write_text(sums)
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ def choose_base() -> str:
     if not re.fullmatch(r"oci:.+|.+@sha256:[0-9a-f]{64}", base):
         raise SystemExit(
             f"The base {base} is not pinned: add its @sha256:… in {CONTAINERFILE}.\n"
-            "To rehearse without a registry: BASE=$(scripts/stand-in-base FOLDER)"
+            "To rehearse without a registry: BASE=$(scripts/stand-in-base DIRECTORY)"
         )
     return base
 

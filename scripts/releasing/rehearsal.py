@@ -30,8 +30,8 @@ def run(*words: str | Path, cwd: Path | None = None) -> str:
     return subprocess.check_output(words, cwd=cwd, text=True).strip()
 
 
-def rehearse(folder: Path) -> None:
-    repository, files = folder / "repository", folder / "release"
+def rehearse(directory: Path) -> None:
+    repository, files = directory / "repository", directory / "release"
     run("git", "clone", "--quiet", "--config=advice.detachedHead=false", ROOT, repository)
     version = tomllib.loads((repository / "pyproject.toml").read_text())["project"]["version"]
     run("git", "-c", "tag.gpgSign=false", "tag", "--force", f"v{version}", cwd=repository)
@@ -39,11 +39,14 @@ def rehearse(folder: Path) -> None:
     (repository / "quorumseal/untracked.py").write_text("")
     (repository / "README.md").write_text("not committed")
     print(run(repository / "scripts/release", f"v{version}", files), flush=True)
-    play(folder, files, version, repository)
+    play(directory, files, version, repository)
 
 
-def play(folder: Path, files: Path, version: str, repository: Path) -> None:
-    with gather(folder) as team, serve_from_image(team, files / f"quorumseal-{version}-image.tar") as invited:
+def play(directory: Path, files: Path, version: str, repository: Path) -> None:
+    with (
+        gather(directory) as team,
+        serve_from_image(team, files / f"quorumseal-{version}-image.tar") as invited,
+    ):
         team.forks = False
         joining = [
             team.spawn(name, f"join {line} --new-key --no-passphrase --no-at-login --yes")
@@ -74,7 +77,7 @@ def serve_from_image(team: ProcessOrg, image: Path) -> Iterator[dict[str, str]]:
         init = f"coordinator init quorumseal --policy /policy.toml --address {team.address} --json"
         invited = json.loads(run(*start, *init.split(), "--listen", team.address))["invitations"]
         with (
-            (team.folder / "coordinator.log").open("w") as log,
+            (team.directory / "coordinator.log").open("w") as log,
             subprocess.Popen(
                 [*start, *settings["Cmd"]], stdout=subprocess.PIPE, stderr=log, start_new_session=True
             ) as served,
@@ -87,9 +90,9 @@ def serve_from_image(team: ProcessOrg, image: Path) -> Iterator[dict[str, str]]:
 
 
 def approve(team: ProcessOrg, files: Path, version: str) -> None:
-    release, folder = f"quorumseal@{version}", shlex.quote(str(files))
-    sign(team, "alice", f"request {release} {folder} --evidence {folder}/quorumseal-{version}.cdx.json")
-    shown = sign(team, "bob", f"approve {release} {folder}")
+    release, directory = f"quorumseal@{version}", shlex.quote(str(files))
+    sign(team, "alice", f"request {release} {directory} --evidence {directory}/quorumseal-{version}.cdx.json")
+    shown = sign(team, "bob", f"approve {release} {directory}")
     expect("the inspector reads the list of components", "packages inside" in shown)
     record = team.run("alice", f"show {release} --json", ends=None).json["record"]
     expect("two maintainers are not enough", record["verdict"]["state"] == "waiting")
@@ -108,23 +111,23 @@ def sign(team: ProcessOrg, name: str, line: str) -> str:
 
 def rebuild(team: ProcessOrg, files: Path, version: str, repository: Path) -> None:
     """Build the tag again outside the agent, and let ``approve_matching`` approve the result."""
-    elsewhere, built = team.machine("elsewhere"), team.folder / "built"
+    elsewhere, built = team.machine("elsewhere"), team.directory / "built"
     variables = {name: os.environ[name] for name in PASSED_ON if name in os.environ}
     variables |= {"HOME": str(elsewhere), "TMPDIR": str(elsewhere), "TZ": "Pacific/Kiritimati", "LC_ALL": "C"}
     built.mkdir()
     command = [str(EXAMPLE / "rebuild"), str(repository), version, str(built)]
     subprocess.run(command, env=variables, umask=0o077, timeout=MAX_REBUILD_SECONDS, check=True)
     rebuilt = built / f"quorumseal@{version}"
-    first, second = ((folder / "SHA256SUMS").read_text().splitlines() for folder in (files, rebuilt))
+    first, second = ((directory / "SHA256SUMS").read_text().splitlines() for directory in (files, rebuilt))
     for line in set(second) - set(first):
         print(f"differs: {line}")
-    expect("another folder, time, zone and umask give the same digests", first == second)
+    expect("another directory, time, zone and umask give the same digests", first == second)
 
     settings = team.machine("rebuilder") / ".quorumseal/agent.toml"
     settings.write_text(
         f"{settings.read_text()}artifacts = {json.dumps(str(built))}\napprove_matching = true\n"
     )
-    log = team.folder / "rebuilder.log"
+    log = team.directory / "rebuilder.log"
     with log.open("w") as written:
         agent = team.spawn("rebuilder", "agent run", stdout=written, stderr=written)
     try:

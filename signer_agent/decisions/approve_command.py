@@ -8,7 +8,7 @@ from quorumseal.errors import UserFacingError
 from quorumseal.frozen import plain
 from quorumseal.terminal.record_screen import draw_review
 from signer_agent.agent import add_agent_options
-from signer_agent.releases.command_context import CommandContext, open_desk
+from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.last_reviewed import check_is_last_shown, forget_shown, remember_shown
 from signer_agent.releases.release_argument import (
     ReleaseId,
@@ -30,11 +30,11 @@ from signer_agent.review.approval import (
     state_checks,
 )
 from signer_agent.review.local_artifacts import ArtifactSources, add_file_options, check_approvable
-from signer_agent.review.review import private_folder, review_case
+from signer_agent.review.review import private_directory, review_case
 
 ABOUT: Final = """\
 Hash your own copies of a release's files, show what is asked, and sign your
-yes. Files that you do not name are looked for in the folder "artifacts" of
+yes. Files that you do not name are looked for in the directory "artifacts" of
 your settings, then in the present one.
 
   quorumseal approve widget@1.0 widget.tar.gz
@@ -58,41 +58,41 @@ def run(arguments: Namespace) -> int:
         raise UserFacingError("usage.arguments", "--reapprove means many requests", "Leave out --request.")
     release = None if arguments.reapprove else parse_release(words.pop(0) if words else "")
     sources = ArtifactSources(paths=tuple(words), download=arguments.download, may_ask=not consent.yes)
-    with open_desk(arguments) as desk, private_folder() as folder:
+    with open_context(arguments) as context, private_directory() as directory:
         if release is not None:
-            return _approve(desk, release, arguments.request, sources, consent, folder)
+            return _approve(context, release, arguments.request, sources, consent, directory)
         from signer_agent.requests.reapproval import approve_again
 
-        return approve_again(desk, sources, consent, folder)
+        return approve_again(context, sources, consent, directory)
 
 
 def _approve(
-    desk: CommandContext,
+    context: CommandContext,
     release: ReleaseId,
     prefix: str | None,
     sources: ArtifactSources,
     consent: ApprovalOptions,
-    folder: str,
+    directory: str,
 ) -> int:
-    agent, case = desk.agent, desk.choose(release, prefix)
+    agent, case = context.agent, context.choose(release, prefix)
     request, subject = case.request, subject_words(case.request)
     approved = approved_roles(agent, request)
     if approved and consent.roles <= approved and (case.ending is None or case.is_committed):
-        return desk.finish(release, f"You have already approved {subject}.")
-    desk.check_open(case)
+        return context.finish(release, f"You have already approved {subject}.")
+    context.check_open(case)
     draft = draft_approval(agent, request, consent)
     check_may_approve(agent, draft, request)
     if consent.yes and prefix is None:
-        check_is_last_shown(desk, request)
+        check_is_last_shown(context, request)
 
-    review = review_case(agent, case, sources, folder)
-    draw_review(desk.screen, desk.record(release), desk.viewer, request.digest, review.findings)
-    remember_shown(desk, request)
+    review = review_case(agent, case, sources, directory)
+    draw_review(context.screen, context.record(release), context.viewer, request.digest, review.findings)
+    remember_shown(context, request)
     which = "" if prefix is None else f" {request_option(request)}"
-    check_approvable(review.files, desk.command(f"reject {release.word}{which} --reason TEXT"))
-    draft, despite = state_checks(desk, draft, review, consent), despite_words(review.warnings)
-    why = obtain_consent(desk, f"Approve {subject}{approval_words([draft])}{despite}?", review, consent)
+    check_approvable(review.files, context.command(f"reject {release.word}{which} --reason TEXT"))
+    draft, despite = state_checks(context, draft, review, consent), despite_words(review.warnings)
+    why = obtain_consent(context, f"Approve {subject}{approval_words([draft])}{despite}?", review, consent)
 
     sign_approval(agent, draft, review, why)
-    forget_shown(desk, request)
-    return desk.finish(release, f"You approved {subject}{despite}.", {"findings": plain(review.findings)})
+    forget_shown(context, request)
+    return context.finish(release, f"You approved {subject}{despite}.", {"findings": plain(review.findings)})

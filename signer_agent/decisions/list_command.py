@@ -17,7 +17,7 @@ from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.record_screen import draw_list
 from quorumseal.terminal.screen import print_json
 from signer_agent.agent import add_agent_options
-from signer_agent.releases.command_context import CommandContext, open_desk
+from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseId, request_option
 from signer_agent.signing.statements import now
 
@@ -35,40 +35,40 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    with open_desk(arguments, needs_coordinator=False) as desk:
-        releases = _order_releases(desk, arguments.product, arguments.limit + 1)
-        records = desk.agent.records(releases[: arguments.limit])
-        records.sort(key=lambda each: not each.awaits(desk.name))
+    with open_context(arguments, needs_coordinator=False) as context:
+        releases = _order_releases(context, arguments.product, arguments.limit + 1)
+        records = context.agent.records(releases[: arguments.limit])
+        records.sort(key=lambda each: not each.awaits(context.name))
         has_more = len(releases) > len(records)
-        backlog = find_backlog(desk.agent.state, desk.agent.history, at=now())
-        to_resume, to_renew = backlog.to_resume.get(desk.name, []), backlog.to_renew.get(desk.name, [])
-        if desk.as_json:
+        backlog = find_backlog(context.agent.state, context.agent.history, at=now())
+        to_resume, to_renew = backlog.to_resume.get(context.name, []), backlog.to_renew.get(context.name, [])
+        if context.as_json:
             again = {
                 "to_resume": [case.release for case in to_resume],
                 "to_renew": [case.release for case in to_renew],
             }
-            print_json({"releases": plain(records), "more": has_more, "current": desk.is_current, **again})
+            print_json({"releases": plain(records), "more": has_more, "current": context.is_current, **again})
         else:
-            _draw(desk, records, has_more=has_more, to_resume=len(to_resume), to_renew=len(to_renew))
-            if desk.agent.state.policy.expires <= now():
-                desk.screen.say(Severity.ALARM, "The policy has expired, so nothing can be released.")
-                desk.screen.command("The root must renew it:", desk.command("policy edit --renew"))
+            _draw(context, records, has_more=has_more, to_resume=len(to_resume), to_renew=len(to_renew))
+            if context.agent.state.policy.expires <= now():
+                context.screen.say(Severity.ALARM, "The policy has expired, so nothing can be released.")
+                context.screen.command("The root must renew it:", context.command("policy edit --renew"))
     return ExitCode.DONE
 
 
-def _order_releases(desk: CommandContext, product: str | None, count: int) -> list[ReleaseId]:
+def _order_releases(context: CommandContext, product: str | None, count: int) -> list[ReleaseId]:
     """Its cost follows what is open and what is shown, never the length of the log."""
-    state = desk.agent.state
-    newest = newest_releases(desk.agent.history, count, product=product)
+    state = context.agent.state
+    newest = newest_releases(context.agent.history, count, product=product)
     if product and not newest and not any(product in rule.products for rule in state.policy.rules):
-        command = desk.command("policy show")
+        command = context.command("policy show")
         raise UserFacingError(
             "usage.arguments", f"There is no product {product}", "See which:", command=command
         )
     waiting = [each for each in state.open.values() if product in (None, each.request.product)]
     waiting.sort(
         key=lambda case: (
-            not any(desk.name in each.awaited for each in tally_of(case.ceremony, state.blocked).seats),
+            not any(context.name in each.awaited for each in tally_of(case.ceremony, state.blocked).seats),
             case.request.action.releases and not case.request.action.is_temporary,  # emergencies first
             case.deadline,
         )
@@ -78,9 +78,14 @@ def _order_releases(desk: CommandContext, product: str | None, count: int) -> li
 
 
 def _draw(
-    desk: CommandContext, records: Sequence[ReleaseRecord], *, has_more: bool, to_resume: int, to_renew: int
+    context: CommandContext,
+    records: Sequence[ReleaseRecord],
+    *,
+    has_more: bool,
+    to_resume: int,
+    to_renew: int,
 ) -> None:
-    screen, mine = desk.screen, [each for each in records if each.awaits(desk.name)]
+    screen, mine = context.screen, [each for each in records if each.awaits(context.name)]
     if to_resume:
         screen.say(Severity.WAITING, f"A policy change interrupted {to_resume:,} of your requests.")
     if to_renew:
@@ -94,22 +99,24 @@ def _draw(
     if not records:
         return
     screen.line()
-    draw_list(screen, records, desk.viewer)
+    draw_list(screen, records, context.viewer)
     screen.line()
     if has_more:
         screen.line("There are more: --limit says how many to list.")
     release = ReleaseId(records[0].product, records[0].version)
     still_open = [each for each in records[0].requests if each.is_open]
-    awaiting = next((each.digest for each in still_open if desk.name in each.awaits), None)
+    awaiting = next((each.digest for each in still_open if context.name in each.awaits), None)
     if to_resume:
-        screen.command("Resume all of your requests:", desk.command("request --reapprove"))
+        screen.command("Resume all of your requests:", context.command("request --reapprove"))
     elif to_renew:
-        screen.command("Renew all of your approvals:", desk.command("approve --reapprove"))
+        screen.command("Renew all of your approvals:", context.command("approve --reapprove"))
     elif awaiting is None:
-        screen.command("More about one:", desk.command(f"show {release.word}"))
+        screen.command("More about one:", context.command(f"show {release.word}"))
     else:
-        which = f" {request_option(desk.agent.state.open[awaiting].request)}" if len(still_open) > 1 else ""
-        screen.command("Look at the first:", desk.command(f"review {release.word}{which}"))
+        which = (
+            f" {request_option(context.agent.state.open[awaiting].request)}" if len(still_open) > 1 else ""
+        )
+        screen.command("Look at the first:", context.command(f"review {release.word}{which}"))
 
 
 def _read_limit(text: str) -> int:

@@ -4,7 +4,7 @@
 from argparse import ArgumentParser, Namespace
 from typing import Final
 
-from signer_agent.releases.command_context import add_statement_options, open_desk
+from signer_agent.releases.command_context import add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument
 from signer_agent.review.rejection import reject
 from signer_agent.signing.text_attachments import read_text
@@ -23,7 +23,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    with open_desk(arguments) as desk:
+    with open_context(arguments) as context:
         return reject(
-            desk, desk.choose(arguments.release, arguments.request), arguments.reason, yes=arguments.yes
+            context, context.choose(arguments.release, arguments.request), arguments.reason, yes=arguments.yes
         )

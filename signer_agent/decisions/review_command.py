@@ -13,7 +13,7 @@ from quorumseal.terminal.record_screen import draw_next, draw_review
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import as_word
 from signer_agent.agent import add_agent_options
-from signer_agent.releases.command_context import open_desk
+from signer_agent.releases.command_context import open_context
 from signer_agent.releases.last_reviewed import remember_shown
 from signer_agent.releases.release_argument import (
     ReleaseId,
@@ -23,7 +23,7 @@ from signer_agent.releases.release_argument import (
 )
 from signer_agent.review.evidence import read_evidence, save_evidence
 from signer_agent.review.local_artifacts import FILES_MISSING, OTHER_BYTES, ArtifactSources, add_file_options
-from signer_agent.review.review import UNREADABLE, Review, private_folder, review_case
+from signer_agent.review.review import UNREADABLE, Review, private_directory, review_case
 
 ABOUT: Final = """\
 Show what approve would show, and sign nothing.
@@ -36,7 +36,9 @@ def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser)
     add_file_options(parser)
     add_diff_options(parser)
-    parser.add_argument("--evidence-to", metavar="DIR", help="save the requester's evidence in a new folder")
+    parser.add_argument(
+        "--evidence-to", metavar="DIR", help="save the requester's evidence in a new directory"
+    )
     add_request_option(parser)
     add_agent_options(parser)
 
@@ -46,22 +48,22 @@ def run(arguments: Namespace) -> int:
         arguments.release,
         ArtifactSources(paths=tuple(arguments.files), download=arguments.download),
     )
-    with open_desk(arguments, needs_coordinator=False) as desk, private_folder() as folder:
-        case, screen = desk.choose(release, arguments.request), desk.screen
-        review, record = review_case(desk.agent, case, sources, folder), desk.record(release)
-        evidence = read_evidence(desk.agent, case)
+    with open_context(arguments, needs_coordinator=False) as context, private_directory() as directory:
+        case, screen = context.choose(release, arguments.request), context.screen
+        review, record = review_case(context.agent, case, sources, directory), context.record(release)
+        evidence = read_evidence(context.agent, case)
         if arguments.evidence_to is not None:
             save_evidence(evidence, arguments.evidence_to)
         if case.ending is None:
-            remember_shown(desk, case.request)
+            remember_shown(context, case.request)
         wants_diff, diff = arguments.diff or arguments.html or arguments.repository is not None, None
         if wants_diff:
             from signer_agent.review.diff import show_change
 
             diff = show_change(
-                desk, review, as_page=arguments.html, as_json=desk.as_json, source=arguments.repository
+                context, review, as_page=arguments.html, as_json=context.as_json, source=arguments.repository
             )
-        if desk.as_json:
+        if context.as_json:
             print_json(
                 {
                     "record": plain(record),
@@ -72,21 +74,21 @@ def run(arguments: Namespace) -> int:
             )
             return ExitCode.DONE
 
-        draw_review(screen, record, desk.viewer, case.request.digest, review.findings)
+        draw_review(screen, record, context.viewer, case.request.digest, review.findings)
         if arguments.evidence_to is not None:
             screen.say(
                 Severity.FACT, f"{as_word(arguments.evidence_to)} has {count_text(len(evidence), 'file')}."
             )
-        if case.ending is not None or desk.name not in record.request(case.request.digest).awaits:
-            draw_next(screen, record, desk.viewer)
+        if case.ending is not None or context.name not in record.request(case.request.digest).awaits:
+            draw_next(screen, record, context.viewer)
             return ExitCode.DONE
         screen.line()
         if evidence and arguments.evidence_to is None:
-            screen.command("Read the evidence:", desk.again(f"--evidence-to evidence-{release.version}"))
+            screen.command("Read the evidence:", context.again(f"--evidence-to evidence-{release.version}"))
         if review.has_change and not wants_diff:
-            screen.command("Read the change:", desk.again("--diff"))
+            screen.command("Read the change:", context.again("--diff"))
         label, words = _next_step(review, sources, is_named=arguments.request is not None)
-        screen.command(label, desk.command(words))
+        screen.command(label, context.command(words))
     return ExitCode.DONE
 
 
@@ -96,8 +98,8 @@ def _next_step(review: Review, sources: ArtifactSources, *, is_named: bool) -> t
     which = ReleaseId.of(request).word + (f" {request_option(request)}" if is_named else "")
     if UNREADABLE in codes:
         return "Upgrade Quorumseal, and then review it again:", f"review {which}"
-    if review.job_refusal:
-        is_final = review.job_refusal.code == "job.token"
+    if review.job_error:
+        is_final = review.job_error.code == "job.token"
         return (
             ("Reject it:", f"reject {which} --reason TEXT")
             if is_final

@@ -1,2 +1,2 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An agent's folder and settings."""
+"""An agent's directory and settings."""

@@ -98,8 +98,8 @@ def _block(
     )
     try:
         check_draft(agent, block)
-    except QuorumsealError as refusal:
-        if refusal.code == "block.repeated":
+    except QuorumsealError as error:
+        if error.code == "block.repeated":
             return None, False
         raise
     screen.say(Severity.WAITING, f"Block these keys of {name}? Only a new policy can unblock them.")
@@ -112,9 +112,9 @@ def _block(
     confirm(yes=yes)
     try:
         state = sign_and_send(agent, block, reasons)
-    except QuorumsealError as refusal:
+    except QuorumsealError as error:
         # Whoever has blocked their own agent cannot read the log that would show it.
-        if (refusal.code, name) == ("key.blocked", agent.settings.name):
+        if (error.code, name) == ("key.blocked", agent.settings.name):
             return None, True
         raise
     return str(invitation) if (name, block.invitation) in state.invitations(at=now()) else None, False

@@ -25,7 +25,7 @@ from signer_agent.signing.statements import now
 ABOUT = """\
 Say what a policy.toml would change, and what it lacks. Nothing is signed.
 
-Without a home of its organisation, say what it would found."""
+Without a home of its organization, say what it would found."""
 
 
 def add_arguments(parser: ArgumentParser) -> None:

@@ -94,12 +94,12 @@ def run(arguments: Namespace) -> int:
             plan = plan if file is None else read_policy_file(file)
             _propose(agent, plan, wishes, yes=arguments.yes, as_json=arguments.json)
         except QuorumsealError as unexplained:
-            refusal = explain(unexplained, agent.home.option)
-            if edited and refusal.code != "policy.unchanged":
-                refusal.warnings = (
+            error = explain(unexplained, agent.home.option)
+            if edited and error.code != "policy.unchanged":
+                error.warnings = (
                     f"Your text is kept. To go on with it, give {as_word(edited)} to policy edit.",
                 )
-            raise refusal from None
+            raise error from None
         if edited:
             remove_file(edited)
     return ExitCode.DONE
@@ -117,8 +117,8 @@ def draft_checked(
         raise UserFacingError(
             "policy.mistake", reason, "Start from yours:", command=agent.home.command("policy show --toml")
         )
-    enrolments = proposals.open_enrolments(agent.link.get_pending(), memory.state)
-    proposal = draft_change(plan, wishes, enrolments, memory, at=now())
+    enrollments = proposals.open_enrollments(agent.link.get_pending(), memory.state)
+    proposal = draft_change(plan, wishes, enrollments, memory, at=now())
     check_change(proposal, memory, at=now())
     return proposal
 
@@ -145,7 +145,7 @@ def _propose(
 
 
 def _edit(agent: Agent, plan: PolicyConfig) -> str:
-    file = str(agent.home.folder / "policy.toml")
+    file = str(agent.home.directory / "policy.toml")
     editor = os.environ.get("VISUAL") or os.environ.get("EDITOR")
     next_step = "Write it to a file, edit that, and give it to policy edit:"
     command = f"{agent.home.command('policy show --toml')} > policy.toml"

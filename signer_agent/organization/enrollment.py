@@ -19,7 +19,7 @@ from quorumseal.wire.invitations import Invitation
 from quorumseal.wire.time_budget import COMMAND_SECONDS, CoordinatorTimeBudget
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome, AgentSettings
-from signer_agent.organization.key_selection import ChosenKey, KeyOptions, choose_key, sign_enrolment
+from signer_agent.organization.key_selection import ChosenKey, KeyOptions, choose_key, sign_enrollment
 
 _CERTIFICATE: Final = "coordinator.pem"
 _ENROLLED: Final = "enrolled"
@@ -38,27 +38,27 @@ def prepare_home(
     """Make keys and settings.  A home that has them keeps its keys and its root, and only moves."""
     earlier = home.read_settings() if home.has_joined else None
     if earlier and (earlier.organisation, earlier.name) != (invitation.organisation, invitation.name):
-        reason = f"{as_word(str(home.folder))} is the home of {earlier.name} of {earlier.organisation}"
-        raise UserFacingError("usage.home", reason, "Name another folder with --home.")
+        reason = f"{as_word(str(home.directory))} is the home of {earlier.name} of {earlier.organisation}"
+        raise UserFacingError("usage.home", reason, "Name another directory with --home.")
     is_settled = home.read_trust() is not None and not is_air_gapped
     if choice.is_new and is_settled and not _is_enrolled_by(home, invitation):
-        reason = f"{as_word(str(home.folder))} has keys already, and joining again would keep them"
+        reason = f"{as_word(str(home.directory))} has keys already, and joining again would keep them"
         raise UserFacingError(
-            "usage.home", reason, "If they are lost or stolen, move that folder away first."
+            "usage.home", reason, "If they are lost or stolen, move that directory away first."
         )
     certificate, signs = (None, True) if is_air_gapped else _ask_coordinator(invitation, is_new=not earlier)
-    home.make_folder()
+    home.make_directory()
     settings = earlier or AgentSettings(
         name=invitation.name,
         organisation=invitation.organisation,
         coordinator="",
-        agent_key=home.folder / "agent.key",
+        agent_key=home.directory / "agent.key",
     )
     # The coordinator may have refused the key of an earlier run.
     chooses_again = settings.key and (choice.source or choice.is_new) and not has_enrolled(home)
     chosen = None
     if chooses_again or (signs and earlier is None):
-        chosen = choose_key(choice, home.folder / "signing.key", screen, yes=yes)
+        chosen = choose_key(choice, home.directory / "signing.key", screen, yes=yes)
         settings = replace(settings, key=chosen.source)
     settings = replace(settings, passphrase_file=choice.passphrase_file or settings.passphrase_file)
     if earlier is None and not os.path.lexists(settings.agent_key):
@@ -69,35 +69,35 @@ def prepare_home(
     return chosen
 
 
-def enrol(agent: Agent, invitation: Invitation) -> None:
+def enroll(agent: Agent, invitation: Invitation) -> None:
     """Tell the coordinator this home's keys, unless this invitation has done that."""
     settings, voucher = agent.settings, Key.of(invitation.key.public)
     if _is_enrolled_by(agent.home, invitation):
         return
     signing = [agent.open_signing_key()] if settings.key else []
-    enrolment = Enrollment(
+    enrollment = Enrollment(
         organisation=settings.organisation,
         name=settings.name,
         key=Key.of(signing[0].public) if signing else None,
         agent_key=Key.of(agent.agent_key.public),
         voucher=voucher,
     )
-    envelope = sign_enrolment(enrolment, [*signing, agent.agent_key, invitation.key])
+    envelope = sign_enrollment(enrollment, [*signing, agent.agent_key, invitation.key])
     if agent.is_air_gapped:
         agent.link.enroll(envelope)
         return
     with closing(agent.connect(invitation.key, CoordinatorTimeBudget(COMMAND_SECONDS))) as link:
         link.enroll(envelope)
-    replace_file(str(agent.home.folder / _ENROLLED), voucher.id.encode())
+    replace_file(str(agent.home.directory / _ENROLLED), voucher.id.encode())
 
 
 def _is_enrolled_by(home: AgentHome, invitation: Invitation) -> bool:
-    marker, voucher = str(home.folder / _ENROLLED), Key.of(invitation.key.public)
+    marker, voucher = str(home.directory / _ENROLLED), Key.of(invitation.key.public)
     return os.path.lexists(marker) and read_bytes(marker, MAX_DOCUMENT_BYTES) == voucher.id.encode()
 
 
 def has_enrolled(home: AgentHome) -> bool:
-    return os.path.lexists(home.folder / _ENROLLED) or home.read_trust() is not None
+    return os.path.lexists(home.directory / _ENROLLED) or home.read_trust() is not None
 
 
 def own_keys(agent: Agent) -> tuple[Key, ...]:
@@ -116,5 +116,5 @@ def _ask_coordinator(invitation: Invitation, *, is_new: bool) -> tuple[bytes | N
 def _keep(home: AgentHome, certificate: bytes | None) -> Path | None:
     if certificate is None:
         return None
-    replace_file(str(home.folder / _CERTIFICATE), certificate)
-    return home.folder / _CERTIFICATE
+    replace_file(str(home.directory / _CERTIFICATE), certificate)
+    return home.directory / _CERTIFICATE

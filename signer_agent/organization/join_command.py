@@ -20,7 +20,7 @@ from quorumseal.terminal.untrusted_text import as_word
 from quorumseal.wire.invitations import Invitation, read_invitation
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import AgentHome
-from signer_agent.organization.enrollment import enrol, has_enrolled, own_keys, prepare_home
+from signer_agent.organization.enrollment import enroll, has_enrolled, own_keys, prepare_home
 from signer_agent.organization.join_confirmation import JoinConfirmation
 from signer_agent.organization.key_selection import KeyOptions, add_key_options
 from signer_agent.organization.proposals import name_of, read_memory
@@ -30,7 +30,7 @@ from signer_agent.organization.verification_codes import check_any_code, check_c
 from signer_agent.signing.pending_proposals import open_proposals
 
 ABOUT: Final = """\
-Join an organisation by the line that its operator gave you.
+Join an organization by the line that its operator gave you.
 
 Founders wait for each other, compare a code, and sign the first policy.
 Whoever comes later compares the code with a colleague. Run again, it goes on
@@ -66,7 +66,7 @@ def run(arguments: Namespace) -> int:
         if chosen and chosen.made:
             agent.keep_open(chosen.source, chosen.made)
         if invitation is not None and (is_first_time or _needs_to_enroll(agent)):
-            enrol(agent, invitation)
+            enroll(agent, invitation)
         if is_first_time:
             waits = not (arguments.no_wait or agent.is_air_gapped)
             confirmation = JoinConfirmation(agent, screen, code=arguments.code, yes=arguments.yes)
@@ -139,8 +139,8 @@ def _offer_login(agent: Agent, screen: Screen, *, asks: bool) -> None:
         screen.say(
             Severity.FACT, f"Your agent starts when you log in, by {as_word(str(start_at_login(agent.home)))}"
         )
-    except UserFacingError as refusal:  # joining is done all the same
-        screen.say(Severity.WARNING, f"{refusal}.")
+    except UserFacingError as error:  # joining is done all the same
+        screen.say(Severity.WARNING, f"{error}.")
         screen.command("Start it yourself:", agent.home.command("agent run"))
 
 
@@ -212,7 +212,7 @@ def _own_json(agent: Agent) -> dict[str, object]:
     return {
         "organization": agent.settings.organisation,
         "name": agent.settings.name,
-        "home": str(agent.home.folder),
+        "home": str(agent.home.directory),
         "key": signing[0] if signing else None,
         "agent_key": agent_key,
     }

@@ -54,7 +54,7 @@ class JoinConfirmation:
 
     def __init__(self, agent: Agent, screen: Screen, *, code: str | None, yes: bool) -> None:
         self._agent, self._screen, self._code, self._yes = agent, screen, code, yes
-        self._confirmed_file = str(agent.home.folder / "confirmed")
+        self._confirmed_file = str(agent.home.directory / "confirmed")
         self._shown: str | None = None
         self.awaited: tuple[str, ...] = ()
         self.waits_for = ""

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Choose or make the key with which somebody signs, and enrol it."""
+"""Choose or make the key with which somebody signs, and enroll it."""
 
 import os
 from argparse import ArgumentParser, Namespace
@@ -84,8 +84,8 @@ def find_key(source: str) -> Key | None:
     return None
 
 
-def sign_enrolment(enrolment: Enrollment, keys: list[PrivateKey]) -> Envelope:
-    return join_envelopes(sign_payload(write_payload(enrolment), key) for key in keys)
+def sign_enrollment(enrollment: Enrollment, keys: list[PrivateKey]) -> Envelope:
+    return join_envelopes(sign_payload(write_payload(enrollment), key) for key in keys)
 
 
 def _ask_which(sources: list[str], screen: Screen) -> str | None:

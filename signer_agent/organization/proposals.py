@@ -23,7 +23,7 @@ from quorumseal.rules.proposals import (
     Enrollment,
     Proposal,
     awaited_signers,
-    open_enrolment,
+    open_enrollment,
     sign_proposal,
 )
 from quorumseal.rules.renewal import find_interrupted, is_from_job
@@ -65,11 +65,11 @@ def read_memory(agent: Agent) -> PolicyContext:
     return recall(agent.sync_if_possible(), agent.history, agent.replica.count_stored_before)
 
 
-def open_enrolments(pending: PendingPolicyChanges, state: LogState) -> list[Enrollment]:
+def open_enrollments(pending: PendingPolicyChanges, state: LogState) -> list[Enrollment]:
     found = []
-    for envelope in pending.enrolments:
+    for envelope in pending.enrollments:
         with suppress(QuorumsealError):
-            found.append(open_enrolment(envelope))
+            found.append(open_enrollment(envelope))
     return [each for each in found if each.organisation == state.root.organisation]
 
 
@@ -232,7 +232,9 @@ def _draw_adopted(
         screen.command("", "quorumseal trust update --trust trust.json --status status.json")
     _draw_interrupted(agent, screen)
     if review.void:
-        screen.command("To have the void releases approved afresh:", agent.home.command("request --reapprove"))
+        screen.command(
+            "To have the void releases approved afresh:", agent.home.command("request --reapprove")
+        )
 
 
 def _draw_interrupted(agent: Agent, screen: Screen) -> None:

@@ -16,7 +16,7 @@ from quorumseal.rules.state import LogState
 from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.untrusted_text import as_word
 from signer_agent.agent import Agent, add_agent_options, open_agent
-from signer_agent.organization.key_selection import ChosenKey, KeyOptions, find_key, make_key, sign_enrolment
+from signer_agent.organization.key_selection import ChosenKey, KeyOptions, find_key, make_key, sign_enrollment
 from signer_agent.organization.screens import CARRY, open_screen
 
 ABOUT = """\
@@ -54,7 +54,7 @@ def run(arguments: Namespace) -> int:
         screen.say(Severity.WAITING, "Add a spare key?" if arguments.spare else "Change to a new key?")
         screen.facts([("present", fingerprint(present)), ("new", fingerprint(new))])
         confirm(yes=arguments.yes)
-        _enrol(agent, chosen, present, is_spare=arguments.spare)
+        _enroll(agent, chosen, present, is_spare=arguments.spare)
         if arguments.json:
             print_json({"done": True, "key": fingerprint(new), "source": source})
         else:
@@ -68,17 +68,17 @@ def _make_key(agent: Agent, present: Key, *, is_spare: bool, no_passphrase: bool
     choice = KeyOptions(
         source=None, is_new=True, passphrase_file=agent.settings.passphrase_file, no_passphrase=no_passphrase
     )
-    return make_key(choice, agent.home.folder / f"{'spare' if is_spare else 'signing'}-{follows}.key")
+    return make_key(choice, agent.home.directory / f"{'spare' if is_spare else 'signing'}-{follows}.key")
 
 
-def _enrol(agent: Agent, chosen: ChosenKey, present: Key, *, is_spare: bool) -> None:
+def _enroll(agent: Agent, chosen: ChosenKey, present: Key, *, is_spare: bool) -> None:
     settings, source = agent.settings, chosen.source
     keys = [
         agent.open_signing_key(),
         chosen.made or unlock_key(source, settings.passphrase_file),
         agent.agent_key,
     ]
-    enrolment = Enrollment(
+    enrollment = Enrollment(
         organisation=settings.organisation,
         name=settings.name,
         key=Key.of(keys[1].public),
@@ -91,7 +91,7 @@ def _enrol(agent: Agent, chosen: ChosenKey, present: Key, *, is_spare: bool) -> 
         agent.home.write_settings(
             replace(settings, key=settings.next_key if has_taken_over else settings.key, next_key=source)
         )
-    agent.link.enroll(sign_enrolment(enrolment, keys))
+    agent.link.enroll(sign_enrollment(enrollment, keys))
 
 
 def _draw_enrolled(agent: Agent, state: LogState, source: str, *, is_spare: bool) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the screens of this folder have in common."""
+"""What the screens of this directory have in common."""
 
 import sys
 from collections.abc import Iterable

@@ -25,7 +25,7 @@ from quorumseal.terminal.screen import print_json
 from quorumseal.terminal.times import time_text
 from signer_agent.agent import Agent, add_agent_options, open_agent
 from signer_agent.home.home import trust_text
-from signer_agent.organization.proposals import name_of, open_enrolments
+from signer_agent.organization.proposals import name_of, open_enrollments
 from signer_agent.organization.screens import draw_code, draw_policy, open_screen
 from signer_agent.signing.pending_proposals import open_proposals
 from signer_agent.signing.statements import now
@@ -95,7 +95,7 @@ def _draw(agent: Agent, state: LogState) -> None:
     draw_code(screen, "The code of policy and log so far, for a newcomer to compare:", code_of_log(state))
     pending = agent.pending_if_possible()
     keyring = keyring_of(policy)
-    for name in sorted({each.name for each in open_enrolments(pending, state) if each.key}):
+    for name in sorted({each.name for each in open_enrollments(pending, state) if each.key}):
         screen.say(
             Severity.CLAIM,
             f"Somebody has enrolled {'another key' if name in keyring.signing else 'keys'} as {name}",
@@ -121,7 +121,7 @@ def _to_json(agent: Agent, state: LogState) -> dict[str, object]:
         "root": state.root.to_json(),
         "policy": state.policy.to_json(),
         "toml": write_plan(plan_of(state.root, state.policy))
-        if isinstance(state.terms, PolicySettings)
+        if isinstance(state.settings, PolicySettings)
         else None,
         "keys": list_keys(state.policy, state.blocked, owners_in(agent.history)),
         "blocked": _blocked_names(state),

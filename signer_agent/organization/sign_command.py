@@ -80,8 +80,8 @@ def sign_what_waits(
             if yes:
                 check_may_sign_unnamed(agent, proposal, memory)
         else:
-            enrolments = proposals.open_enrolments(pending, state)
-            proposal = draft_change(plan_of(state.root, state.policy), wishes, enrolments, memory, at=now())
+            enrollments = proposals.open_enrollments(pending, state)
+            proposal = draft_change(plan_of(state.root, state.policy), wishes, enrollments, memory, at=now())
             if not compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy):
                 for each in proposed:
                     _check(each, memory, wishes)

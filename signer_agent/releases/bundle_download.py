@@ -36,9 +36,9 @@ def fetch_published(agent: Agent, case: CeremonyState | None) -> tuple[Published
         check_status(status, known, since, agent.history)
         if case is not None:
             _check_bundle(agent, published.bundle, case, status)
-    except QuorumsealError as refusal:
-        reason = f"What the coordinator sent does not hold ({refusal.code}), so nothing was written"
-        code = refusal.code if refusal.code in ("status.stale", "policy.expired") else "coordinator.answer"
+    except QuorumsealError as error:
+        reason = f"What the coordinator sent does not hold ({error.code}), so nothing was written"
+        code = error.code if error.code in ("status.stale", "policy.expired") else "coordinator.answer"
         raise UserFacingError(code, reason, "Try again; if it stays so, tell its operator.") from None
     return published, status
 
@@ -51,7 +51,7 @@ def bring_status(agent: Agent) -> str | None:
     if agent.is_air_gapped:
         return None
     with suppress(QuorumsealError):
-        policy, path = agent.state.policy.digest, str(agent.home.folder / STATUS_NAME)
+        policy, path = agent.state.policy.digest, str(agent.home.directory / STATUS_NAME)
         published, status = fetch_published(agent, None)
         if status.policy.digest == policy:
             replace_file(path, published.status)

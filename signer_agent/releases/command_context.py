@@ -49,12 +49,12 @@ class CommandContext:
         self.screen = Screen(sys.stderr if self.as_json else sys.stdout)
         self._typed: tuple[str, ...] = arguments.typed
         self._out: str | None = arguments.out
-        parcels = "".join(
+        transfers = "".join(
             f" {option} {as_word(path)}"
             for option, path in (("--from", arguments.source), ("--out", self._out))
             if path
         )
-        self.viewer = Viewer(name=self.name, options=agent.home.option + parcels)
+        self.viewer = Viewer(name=self.name, options=agent.home.option + transfers)
 
     @property
     def is_current(self) -> bool:
@@ -108,7 +108,7 @@ class CommandContext:
             print_json({"done": True, "record": plain(record), **(more or {})})
             return ExitCode.DONE
         self.screen.say(Severity.PROVED, done)
-        if not self.tell_of_parcel() and record is not None:
+        if not self.tell_of_transfer() and record is not None:
             draw_verdict(self.screen, record, self.viewer)
             if record.is_stopped:
                 self._draw_after_stop(record)
@@ -127,16 +127,16 @@ class CommandContext:
             label = "Consumers still trust blocked keys. After their owner has joined, or now:"
             self.screen.command(label, self.command("policy sign --since TIME"))
 
-    def tell_of_parcel(self) -> bool:
-        """If what was signed lies in a parcel, say how it goes on."""
+    def tell_of_transfer(self) -> bool:
+        """If what was signed lies in a transfer file, say how it goes on."""
         if self._out is not None:
             self.screen.command("It counts once it is sent:", f"quorumseal submit {as_word(self._out)}")
         return self._out is not None
 
 
 @contextmanager
-def open_desk(arguments: Namespace, *, needs_coordinator: bool = True) -> Iterator[CommandContext]:
-    """Yield a desk whose replica is up to date; if it need not be, a warning says when it is not."""
+def open_context(arguments: Namespace, *, needs_coordinator: bool = True) -> Iterator[CommandContext]:
+    """Yield a context whose replica is up to date; if it need not be, a warning says when it is not."""
     with open_agent(arguments) as agent:
         if needs_coordinator:
             agent.sync()

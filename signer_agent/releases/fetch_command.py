@@ -13,7 +13,7 @@ from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
 from quorumseal.rules.ceremony_state import CeremonyState
 from quorumseal.rules.images import images_in
-from quorumseal.rules.policy_settings import is_drill
+from quorumseal.rules.policy_settings import is_demo
 from quorumseal.rules.publication import bundle_name
 from quorumseal.rules.validity import Validity, standing_of
 from quorumseal.system.files import replace_file
@@ -43,7 +43,9 @@ _MAX_NAMED_FILES: Final = 3
 
 def add_arguments(parser: ArgumentParser) -> None:
     add_release_argument(parser, optional=True)
-    parser.add_argument("--to", default="", metavar="DIR", help="the folder to write in (default: this one)")
+    parser.add_argument(
+        "--to", default="", metavar="DIR", help="the directory to write in (default: this one)"
+    )
     parser.add_argument("--status", action="store_true", help="get only the status file")
     parser.add_argument("--log", metavar="FILE", help="write this machine's copy of the log")
     add_agent_options(parser)
@@ -55,55 +57,60 @@ def run(arguments: Namespace) -> int:
             "usage.arguments", "Say what to fetch", "Name one of: a release, --status, --log FILE."
         )
     with open_agent(arguments) as agent:
-        desk = CommandContext(agent, arguments)
+        context = CommandContext(agent, arguments)
         if arguments.log is not None:
-            _make_folder(arguments.to)
-            _fetch_log(desk, os.path.join(arguments.to, arguments.log))
+            _make_directory(arguments.to)
+            _fetch_log(context, os.path.join(arguments.to, arguments.log))
         else:
             agent.sync()
             if arguments.status:
-                _fetch_status(desk, arguments.to)
+                _fetch_status(context, arguments.to)
             else:
-                _fetch_release(desk, arguments.release, arguments.to)
+                _fetch_release(context, arguments.release, arguments.to)
     return ExitCode.DONE
 
 
-def _fetch_log(desk: CommandContext, path: str) -> None:
-    write_copy(desk.agent, path)
-    state, name = desk.agent.replica.state, as_word(os.path.basename(path))
-    if desk.as_json:
+def _fetch_log(context: CommandContext, path: str) -> None:
+    write_copy(context.agent, path)
+    state, name = context.agent.replica.state, as_word(os.path.basename(path))
+    if context.as_json:
         print_json(
-            {"done": True, "log": path, "entries": state.size if state else 0, "current": desk.is_current}
+            {"done": True, "log": path, "entries": state.size if state else 0, "current": context.is_current}
         )
         return
     if state is None:
-        desk.screen.say(
+        context.screen.say(
             Severity.WAITING, f"{as_word(path)} has what is proposed so far: there is no log yet."
         )
-        desk.screen.command("On an air-gapped machine:", f"quorumseal join --from {name} --out signed.transfer")
+        context.screen.command(
+            "On an air-gapped machine:", f"quorumseal join --from {name} --out signed.transfer"
+        )
         return
-    desk.screen.say(Severity.PROVED, f"{as_word(path)} has the log up to {time_text(state.ledger.at)}.")
-    desk.screen.command("On an air-gapped machine:", f"quorumseal list --from {name}")
+    context.screen.say(Severity.PROVED, f"{as_word(path)} has the log up to {time_text(state.ledger.at)}.")
+    context.screen.command("On an air-gapped machine:", f"quorumseal list --from {name}")
 
 
-def _fetch_status(desk: CommandContext, folder: str) -> None:
-    published, status = fetch_published(desk.agent, None)
-    [path] = _write(folder, {STATUS_NAME: published.status})
-    if desk.as_json:
+def _fetch_status(context: CommandContext, directory: str) -> None:
+    published, status = fetch_published(context.agent, None)
+    [path] = _write(directory, {STATUS_NAME: published.status})
+    if context.as_json:
         print_json({"done": True, "status": path})
         return
-    desk.screen.say(Severity.PROVED, f"{as_word(path)} is the status as of {time_text(status.as_of)}.")
-    desk.screen.add("Put it where consumers get your releases.")
+    context.screen.say(Severity.PROVED, f"{as_word(path)} is the status as of {time_text(status.as_of)}.")
+    context.screen.add("Put it where consumers get your releases.")
 
 
-def _fetch_release(desk: CommandContext, release: ReleaseId, folder: str) -> None:
-    case = _find_standing(desk, release)
-    published, _ = fetch_published(desk.agent, case)
+def _fetch_release(context: CommandContext, release: ReleaseId, directory: str) -> None:
+    case = _find_standing(context, release)
+    published, _ = fetch_published(context.agent, case)
     # The status first, and the name is ours: a bundle never lies there with an older status.
-    status, bundle = _write(folder, {STATUS_NAME: published.status, bundle_name(case): published.bundle})
-    beside = write_beside(folder, case.release, published.beside)
-    record, (has_files, command) = desk.record(release), _verify_command(desk, case, folder, bundle, status)
-    if desk.as_json:
+    status, bundle = _write(directory, {STATUS_NAME: published.status, bundle_name(case): published.bundle})
+    beside = write_beside(directory, case.release, published.beside)
+    record, (has_files, command) = (
+        context.record(release),
+        _verify_command(context, case, directory, bundle, status),
+    )
+    if context.as_json:
         print_json(
             {
                 "done": True,
@@ -116,22 +123,24 @@ def _fetch_release(desk: CommandContext, release: ReleaseId, folder: str) -> Non
             }
         )
         return
-    desk.screen.say(Severity.PROVED, f"Fetched and verified {as_word(bundle)} and {as_word(status)}.")
-    if (verdict := verdict_line(record, desk.viewer))[0] is not Severity.PROVED:
-        desk.screen.say(*verdict)
+    context.screen.say(Severity.PROVED, f"Fetched and verified {as_word(bundle)} and {as_word(status)}.")
+    if (verdict := verdict_line(record, context.viewer))[0] is not Severity.PROVED:
+        context.screen.say(*verdict)
     if beside:
-        desk.screen.say(Severity.FACT, f"For other tools to check: {names_text([*map(as_word, beside)])}.")
-    desk.screen.add(f"Give {'these' if beside else 'both'} to consumers, beside the files.")
+        context.screen.say(Severity.FACT, f"For other tools to check: {names_text([*map(as_word, beside)])}.")
+    context.screen.add(f"Give {'these' if beside else 'both'} to consumers, beside the files.")
     for each in published.undelivered:
         why = visible(each.trouble) if each.trouble else f"{each.add_on} for {release}: it takes longer"
-        desk.screen.say(Severity.WARNING, f"Not delivered yet: {why}. Fetch again, or tell the operator.")
-    desk.screen.line()
-    desk.screen.command("Check as they will:" if has_files else "With the files beside them, check:", command)
+        context.screen.say(Severity.WARNING, f"Not delivered yet: {why}. Fetch again, or tell the operator.")
+    context.screen.line()
+    context.screen.command(
+        "Check as they will:" if has_files else "With the files beside them, check:", command
+    )
 
 
-def _find_standing(desk: CommandContext, release: ReleaseId) -> CeremonyState:
+def _find_standing(context: CommandContext, release: ReleaseId) -> CeremonyState:
     """Return a release that verifies, or else a break-glass."""
-    agent, record = desk.agent, desk.record(release)
+    agent, record = context.agent, context.record(release)
     for wanted in (Validity.GOOD, Validity.PROVISIONAL):
         for case in reversed(released_as(agent.history, release)):
             if standing_of(case, agent.state, agent.history, at=now()).condition is wanted:
@@ -142,44 +151,44 @@ def _find_standing(desk: CommandContext, release: ReleaseId) -> CeremonyState:
         label, words = "Wait for it:", f"wait {release.word}"
     elif code in ("release.held", "release.revoked"):
         label, words = "Consumers learn that from the status file:", "fetch --status"
-    reason = f"Nothing was written: {verdict_line(record, desk.viewer)[1]}"
-    raise UserFacingError(code, reason, label, command=desk.command(words))
+    reason = f"Nothing was written: {verdict_line(record, context.viewer)[1]}"
+    raise UserFacingError(code, reason, label, command=context.command(words))
 
 
-def _make_folder(folder: str) -> None:
+def _make_directory(directory: str) -> None:
     try:
-        os.makedirs(folder or os.curdir, exist_ok=True)
+        os.makedirs(directory or os.curdir, exist_ok=True)
     except OSError as error:
-        reason = f"{as_word(folder)} cannot be made: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Name another folder with --to.") from None
+        reason = f"{as_word(directory)} cannot be made: {error.strerror}"
+        raise UserFacingError("usage.file", reason, "Name another directory with --to.") from None
 
 
-def _write(folder: str, files: Mapping[str, bytes]) -> list[str]:
-    _make_folder(folder)
-    paths = [os.path.join(folder, name) for name in files]
+def _write(directory: str, files: Mapping[str, bytes]) -> list[str]:
+    _make_directory(directory)
+    paths = [os.path.join(directory, name) for name in files]
     for path, data in zip(paths, files.values(), strict=True):
         replace_file(path, data)
     return paths
 
 
 def _verify_command(
-    desk: CommandContext, case: CeremonyState, folder: str, bundle: str, status: str
+    context: CommandContext, case: CeremonyState, directory: str, bundle: str, status: str
 ) -> tuple[bool, str]:
     """Return whether this machine has files of the release, and the command that verifies them."""
-    agent, names = desk.agent, [each.name for each in case.request.artifacts if each.uri is None]
-    places = [folder, "", *([str(agent.settings.artifacts)] if agent.settings.artifacts else [])]
+    agent, names = context.agent, [each.name for each in case.request.artifacts if each.uri is None]
+    places = [directory, "", *([str(agent.settings.artifacts)] if agent.settings.artifacts else [])]
     candidates = ([os.path.join(place, name) for name in names] for place in places)
     found = next(filter(None, ([*filter(os.path.isfile, each)] for each in candidates)), [])
-    paths = (found or [os.path.join(folder, name) for name in names])[:_MAX_NAMED_FILES]
+    paths = (found or [os.path.join(directory, name) for name in names])[:_MAX_NAMED_FILES]
     words = [os.path.join(os.curdir, each) if each.startswith("-") else each for each in paths]
     if not names:
         words = ["--image", images_in(case.request.artifacts)[0].pinned]
     words += ["--trust", str(agent.home.trust_file), "--version", case.request.version]
-    is_beside = paths and os.path.abspath(os.path.dirname(paths[0])) == os.path.abspath(folder)
+    is_beside = paths and os.path.abspath(os.path.dirname(paths[0])) == os.path.abspath(directory)
     if not is_beside or agent.trust.status_url:
         words += ["--bundle", bundle, "--status", status]
     if case.request.action is Action.BREAK_GLASS:
         words.append("--allow-break-glass")
-    if is_drill(agent.state.policy):
-        words.append("--allow-drill")
+    if is_demo(agent.state.policy):
+        words.append("--allow-demo")
     return bool(found or not names), " ".join(["quorumseal verify", *map(as_word, words)])

@@ -84,12 +84,12 @@ def only_one(cases: Sequence[CeremonyState]) -> CeremonyState:
     if len(cases) == 1:
         return cases[0]
     reason = f"There are {len(cases)} requests about {ReleaseId.of(cases[0].request)}"
-    refusal = UserFacingError("usage.request", reason, "Say which one you mean, by its --request.")
-    refusal.warnings = tuple(
+    error = UserFacingError("usage.request", reason, "Say which one you mean, by its --request.")
+    error.warnings = tuple(
         f"{request_option(each.request)}: {each.request.action}, asked by {each.request.signer}"
         for each in cases[-_MAX_SHOWN_REQUESTS:]
     )
-    raise refusal
+    raise error
 
 
 def _read_prefix(text: str) -> str:

@@ -9,7 +9,7 @@ from quorumseal.frozen import plain
 from quorumseal.terminal.record_screen import draw_record
 from quorumseal.terminal.screen import print_json
 from signer_agent.agent import add_agent_options
-from signer_agent.releases.command_context import open_desk
+from signer_agent.releases.command_context import open_context
 from signer_agent.releases.release_argument import add_release_argument
 
 ABOUT: Final = """\
@@ -26,10 +26,10 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    with open_desk(arguments, needs_coordinator=False) as desk:
-        record = desk.record(arguments.release)
-        if desk.as_json:
-            print_json({"record": plain(record), "current": desk.is_current})
+    with open_context(arguments, needs_coordinator=False) as context:
+        record = context.record(arguments.release)
+        if context.as_json:
+            print_json({"record": plain(record), "current": context.is_current})
         else:
-            draw_record(desk.screen, record, desk.viewer, explain=arguments.explain)
+            draw_record(context.screen, record, context.viewer, explain=arguments.explain)
     return ExitCode.DONE

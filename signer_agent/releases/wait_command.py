@@ -41,38 +41,38 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     with open_agent(arguments, waits_seconds=arguments.timeout) as agent:
-        desk = CommandContext(agent, arguments)
-        record = _wait(desk, arguments.release, time.monotonic() + arguments.timeout)
-    if desk.as_json:
+        context = CommandContext(agent, arguments)
+        record = _wait(context, arguments.release, time.monotonic() + arguments.timeout)
+    if context.as_json:
         print_json({"record": plain(record)})
     else:
-        draw_verdict(desk.screen, record, desk.viewer)
-        draw_next(desk.screen, record, desk.viewer)
+        draw_verdict(context.screen, record, context.viewer)
+        draw_next(context.screen, record, context.viewer)
     if record.verdict.state is ReleaseState.PUBLISHED:
         return ExitCode.PROVISIONAL if record.verdict.break_glass else ExitCode.DONE
     return exit_code_of(STATE_CODES[record.verdict.state])
 
 
-def _wait(desk: CommandContext, release: ReleaseId, end: float) -> ReleaseRecord:
+def _wait(context: CommandContext, release: ReleaseId, end: float) -> ReleaseRecord:
     """Only a fresh answer ends it: the replica's "published" may have been revoked since."""
     seconds, has_told = 0.0, False
     while True:
         try:
-            desk.agent.sync(wait_seconds=seconds)
-        except QuorumsealError as refusal:
-            if not refusal.code.startswith(_PASSING) or time.monotonic() >= end:
+            context.agent.sync(wait_seconds=seconds)
+        except QuorumsealError as error:
+            if not error.code.startswith(_PASSING) or time.monotonic() >= end:
                 raise
-            desk.agent.warn("The coordinator gives no usable answer. This goes on waiting.")
+            context.agent.warn("The coordinator gives no usable answer. This goes on waiting.")
             seconds = 0
         else:
-            record = desk.record(release)
+            record = context.record(release)
             is_open = record.verdict.state is ReleaseState.APPROVED or any(
                 each.is_open for each in record.requests
             )
             if not is_open or time.monotonic() >= end:
                 return record
-            if not has_told and not desk.as_json and sys.stdout.isatty():
-                draw_verdict(desk.screen, record, desk.viewer)
+            if not has_told and not context.as_json and sys.stdout.isatty():
+                draw_verdict(context.screen, record, context.viewer)
             seconds, has_told = min(_MAX_CALL_SECONDS, end - time.monotonic()), True
         time.sleep(_PAUSE_SECONDS)
 

@@ -118,16 +118,16 @@ class DownloadBuffer:
             next_step = "Try again on a faster line; if it stays so, tell its operator."
             raise UserFacingError("coordinator.unreachable", "The coordinator sends too slowly", next_step)
         # Entries stand twice while they are kept, and the journal must still have room.
-        if shutil.disk_usage(self._home.folder).free < 2 * size + _MIN_FREE_BYTES:
+        if shutil.disk_usage(self._home.directory).free < 2 * size + _MIN_FREE_BYTES:
             raise self._no_room()
 
     def _no_room(self) -> UserFacingError:
-        reason = f"The log does not fit on the disk of {as_word(str(self._home.folder))}"
+        reason = f"The log does not fit on the disk of {as_word(str(self._home.directory))}"
         return UserFacingError("home.cannot_write", reason, "Make room there, and run the command again.")
 
 
 @contextmanager
 def open_spool(home: AgentHome, allowance: CoordinatorTimeBudget) -> Iterator[DownloadBuffer]:
     """Return a spool that leaves no file behind, even after a kill."""
-    with SpooledTemporaryFile(_MAX_BYTES_IN_MEMORY, dir=str(home.folder)) as file:
+    with SpooledTemporaryFile(_MAX_BYTES_IN_MEMORY, dir=str(home.directory)) as file:
         yield DownloadBuffer(file, home, allowance)

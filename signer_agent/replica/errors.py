@@ -11,17 +11,17 @@ _PASSING: Final = ("coordinator.", "log.", "limit.", "caller.")
 _WRITE_COPY: Final = "fetch --log log.transfer"
 
 
-def is_passing(refusal: QuorumsealError) -> bool:
+def is_passing(error: QuorumsealError) -> bool:
     """Whether the fault lies with the coordinator or its log, and not with what was sent to it."""
-    return refusal.code.startswith(_PASSING) and refusal.code != "coordinator.refused"
+    return error.code.startswith(_PASSING) and error.code != "coordinator.refused"
 
 
-def explain(refusal: QuorumsealError, option: str = "") -> UserFacingError:
-    if isinstance(refusal, UserFacingError):
-        return refusal
+def explain(error: QuorumsealError, option: str = "") -> UserFacingError:
+    if isinstance(error, UserFacingError):
+        return error
     from quorumseal.cli.error_messages import explain_to_member
 
-    return explain_to_member(refusal, option)
+    return explain_to_member(error, option)
 
 
 def withheld() -> UserFacingError:
@@ -57,17 +57,17 @@ def unproved(what: str) -> UserFacingError:
     )
 
 
-def broken_rule(refusal: QuorumsealError, home: AgentHome) -> UserFacingError:
+def broken_rule(error: QuorumsealError, home: AgentHome) -> UserFacingError:
     """Explain why an entry was refused; a witness stops at it (W)."""
-    if refusal.code == "format.unknown":
-        return UserFacingError(refusal.code, "The log has an entry of a newer kind", "Upgrade Quorumseal.")
-    if refusal.code == "log.outcomes":
+    if error.code == "format.unknown":
+        return UserFacingError(error.code, "The log has an entry of a newer kind", "Upgrade Quorumseal.")
+    if error.code == "log.outcomes":
         reason = "The coordinator's new policy leaves out releases or revocations that this machine has seen"
     else:
-        reason = f"The coordinator's log breaks a rule ({refusal.code}), so nothing new was kept"
+        reason = f"The coordinator's log breaks a rule ({error.code}), so nothing new was kept"
     next_step = "Tell its operator and your auditor, and give them your copy:"
     command = home.command(_WRITE_COPY)
-    return UserFacingError("log.broken", reason, next_step, command=command, facts={"rule": refusal.code})
+    return UserFacingError("log.broken", reason, next_step, command=command, facts={"rule": error.code})
 
 
 def from_the_future() -> UserFacingError:
@@ -80,13 +80,13 @@ def from_the_future() -> UserFacingError:
 def foreign_log(organisation: str) -> UserFacingError:
     reason = f"That is not the log of the {organisation} that you have joined"
     next_step = (
-        "Check the coordinator's address with its operator. Each organisation needs a home of its own."
+        "Check the coordinator's address with its operator. Each organization needs a home of its own."
     )
     return UserFacingError("root.not_pinned", reason, next_step)
 
 
 def foreign_replica(home: AgentHome) -> UserFacingError:
-    return _start_anew(home, "home.foreign", "is not of the organisation that your trust.json names")
+    return _start_anew(home, "home.foreign", "is not of the organization that your trust.json names")
 
 
 def damaged(home: AgentHome) -> UserFacingError:

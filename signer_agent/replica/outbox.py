@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What this agent has signed, until it stands in its own ceremony in the replica, or cannot matter.
 
-The coordinator's acknowledgement counts for nothing.  Its refusal ends any statement but a rejection: that
+The coordinator's acknowledgement counts for nothing.  Its error ends any statement but a rejection: that
 is sent for as long as its request is open, since silence about a no is what a hostile coordinator wants.
 
 A coordinator could drop a rejection, let the request end, and then collect approvals for another request for
@@ -97,8 +97,8 @@ class Outbox:
         attachments = find_attachments(self._file, attachments_of(kept.statement))
         try:
             link.submit(kept.envelope, list(attachments.values()))
-        except QuorumsealError as refusal:
-            if not is_passing(refusal) and not isinstance(kept.statement, Rejection):
+        except QuorumsealError as error:
+            if not is_passing(error) and not isinstance(kept.statement, Rejection):
                 self._forget(kept)
             raise
 
@@ -117,10 +117,10 @@ class Outbox:
             try:
                 self.send(kept, link)
                 has_sent = True
-            except QuorumsealError as refusal:
-                if is_passing(refusal):
+            except QuorumsealError as error:
+                if is_passing(error):
                     break
-                self._warn(f"The coordinator refused your {self.describe(kept)} [{refusal.code}].")
+                self._warn(f"The coordinator refused your {self.describe(kept)} [{error.code}].")
         return has_sent
 
     def warn_of_unarrived(self, state: LogState) -> None:

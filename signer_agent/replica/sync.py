@@ -171,8 +171,8 @@ def _fold(replica: Replica, state: LogState | None, data: bytes, at: datetime) -
         return advance(state, entry, replica, at=at)
     except UserFacingError:
         raise
-    except QuorumsealError as refusal:
-        raise errors.broken_rule(refusal, replica.file.home) from None
+    except QuorumsealError as error:
+        raise errors.broken_rule(error, replica.file.home) from None
 
 
 def _open_own_checkpoint(note: bytes, state: LogState) -> bytes:

@@ -5,7 +5,7 @@ from argparse import ArgumentParser, Namespace
 from typing import Final
 
 from quorumseal.errors import UserFacingError
-from signer_agent.releases.command_context import add_statement_options, open_desk
+from signer_agent.releases.command_context import add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, request_option
 from signer_agent.review.rejection import reject
 from signer_agent.signing.text_attachments import read_text
@@ -23,11 +23,11 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    with open_desk(arguments) as desk:
-        case = desk.choose(arguments.release, arguments.request, prefer_own=True)
-        if desk.name not in case.request.requesters:
-            desk.check_open(case)
+    with open_context(arguments) as context:
+        case = context.choose(arguments.release, arguments.request, prefer_own=True)
+        if context.name not in case.request.requesters:
+            context.check_open(case)
             reason = f"{case.request.signer} asked for {arguments.release}, so you cannot cancel it"
-            command = desk.command(f"reject {case.release} {request_option(case.request)} --reason TEXT")
+            command = context.command(f"reject {case.release} {request_option(case.request)} --reason TEXT")
             raise UserFacingError("request.not_yours", reason, "To say no:", command=command)
-        return reject(desk, case, arguments.reason, yes=arguments.yes)
+        return reject(context, case, arguments.reason, yes=arguments.yes)

@@ -9,7 +9,7 @@ from quorumseal.cli.prompts import confirm
 from quorumseal.record.severity import Severity
 from quorumseal.rules.notes import Extension
 from quorumseal.terminal.times import time_text
-from signer_agent.releases.command_context import add_statement_options, open_desk
+from signer_agent.releases.command_context import add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, subject_words
 from signer_agent.signing.statements import check_draft, now, sign_and_send
 
@@ -26,15 +26,17 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    with open_desk(arguments) as desk:
-        case = desk.choose(arguments.release, arguments.request, prefer_own=True)
-        desk.check_open(case)
-        deadline = end_of(arguments.deadline, case.deadline, desk.agent.state.terms)
-        draft = Extension(signer=desk.name, signed_at=now(), request=case.request.digest, deadline=deadline)
-        check_draft(desk.agent, draft)
+    with open_context(arguments) as context:
+        case = context.choose(arguments.release, arguments.request, prefer_own=True)
+        context.check_open(case)
+        deadline = end_of(arguments.deadline, case.deadline, context.agent.state.settings)
+        draft = Extension(
+            signer=context.name, signed_at=now(), request=case.request.digest, deadline=deadline
+        )
+        check_draft(context.agent, draft)
         subject, later = subject_words(case.request), time_text(deadline)
-        desk.screen.say(Severity.WAITING, f"The deadline for {subject} is {time_text(case.deadline)}.")
-        desk.screen.line(f"Move it to {later}?")
+        context.screen.say(Severity.WAITING, f"The deadline for {subject} is {time_text(case.deadline)}.")
+        context.screen.line(f"Move it to {later}?")
         confirm(yes=arguments.yes)
-        sign_and_send(desk.agent, draft)
-        return desk.finish(arguments.release, f"You moved the deadline to {later}.")
+        sign_and_send(context.agent, draft)
+        return context.finish(arguments.release, f"You moved the deadline to {later}.")

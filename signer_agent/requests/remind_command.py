@@ -5,7 +5,7 @@ from argparse import ArgumentParser, Namespace
 from typing import Final
 
 from quorumseal.rules.notes import Reminder
-from signer_agent.releases.command_context import add_statement_options, open_desk
+from signer_agent.releases.command_context import add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, subject_words
 from signer_agent.signing.statements import now, sign_and_send
 
@@ -22,9 +22,11 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(arguments: Namespace) -> int:
-    with open_desk(arguments) as desk:
-        case = desk.choose(arguments.release, arguments.request, prefer_own=True)
-        desk.check_open(case)
+    with open_context(arguments) as context:
+        case = context.choose(arguments.release, arguments.request, prefer_own=True)
+        context.check_open(case)
         # It says nothing but "please decide", so there is nothing to show first.
-        sign_and_send(desk.agent, Reminder(signer=desk.name, signed_at=now(), request=case.request.digest))
-        return desk.finish(arguments.release, f"You signed a reminder of {subject_words(case.request)}.")
+        sign_and_send(
+            context.agent, Reminder(signer=context.name, signed_at=now(), request=case.request.digest)
+        )
+        return context.finish(arguments.release, f"You signed a reminder of {subject_words(case.request)}.")

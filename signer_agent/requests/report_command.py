@@ -7,7 +7,7 @@ from typing import Final
 from quorumseal.cli.prompts import confirm
 from quorumseal.kernel.policy import Action
 from quorumseal.rules.notes import Report
-from signer_agent.releases.command_context import add_statement_options, open_desk
+from signer_agent.releases.command_context import add_statement_options, open_context
 from signer_agent.releases.release_argument import add_release_argument, named_by
 from signer_agent.signing.statements import attach, check_draft, now, sign_and_send
 from signer_agent.signing.text_attachments import read_text
@@ -27,19 +27,19 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(arguments: Namespace) -> int:
     release, text = arguments.release, attach(arguments.reason.encode())
-    with open_desk(arguments) as desk:
-        cases = desk.cases(release)
+    with open_context(arguments) as context:
+        cases = context.cases(release)
         broken = [each for each in cases if each.is_committed and each.request.action is Action.BREAK_GLASS]
         case = named_by(cases, arguments.request) if arguments.request else (broken or cases)[-1]
-        own = desk.agent.attachments(
-            {each.text for each in case.declarations(Report) if each.signer == desk.name}
+        own = context.agent.attachments(
+            {each.text for each in case.declarations(Report) if each.signer == context.name}
         )
         if any(each.content == text.content for each in own.values()):
-            return desk.finish(release, f"You have already reported that on {release}.")
-        draft = Report(signer=desk.name, signed_at=now(), request=case.request.digest, text=text.digest)
-        check_draft(desk.agent, draft)
-        desk.screen.line(f"Report this on the break-glass of {release}?")
-        desk.screen.quote(arguments.reason)
+            return context.finish(release, f"You have already reported that on {release}.")
+        draft = Report(signer=context.name, signed_at=now(), request=case.request.digest, text=text.digest)
+        check_draft(context.agent, draft)
+        context.screen.line(f"Report this on the break-glass of {release}?")
+        context.screen.quote(arguments.reason)
         confirm(yes=arguments.yes)
-        sign_and_send(desk.agent, draft, [text])
-        return desk.finish(release, f"You reported on the break-glass of {release}.")
+        sign_and_send(context.agent, draft, [text])
+        return context.finish(release, f"You reported on the break-glass of {release}.")

@@ -20,7 +20,7 @@ from quorumseal.rules.file_names import check_names
 from quorumseal.rules.notes import request_notes, require_readable
 from quorumseal.terminal.screen import progress_meter
 from quorumseal.terminal.untrusted_text import as_name
-from signer_agent.releases.command_context import CommandContext, open_desk
+from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument, parse_release
 from signer_agent.requests.drafts import RequestParams
 from signer_agent.requests.submission import add_request_options, ask_for
@@ -32,7 +32,7 @@ from signer_agent.review.local_artifacts import (
     check_approvable,
     gather_files,
 )
-from signer_agent.review.review import private_folder
+from signer_agent.review.review import private_directory
 
 ABOUT: Final = """\
 Ask for the approval of a release. Where the policy counts the requester, the
@@ -64,14 +64,14 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def add_release_options(parser: ArgumentParser) -> None:
     add = parser.add_argument
-    add("files", nargs="*", metavar="FILE", help="a file of the release, or a folder with all")
+    add("files", nargs="*", metavar="FILE", help="a file of the release, or a directory with all")
     add("--image", action="append", default=[], metavar="IMAGE", help="an image that you have pushed")
     add("--evidence", action="append", default=[], metavar="FILE", help="attach it, such as a test report")
     add(
         "--download",
         type=_read_address,
         metavar="URL",
-        help="the web folder in which approvers find the files",
+        help="the web directory in which approvers find the files",
     )
     add("--waive", type=read_name, action="append", default=[], metavar="CHECK", help="ask to do without it")
 
@@ -87,9 +87,13 @@ def run(arguments: Namespace) -> int:
         raise UserFacingError("usage.arguments", reason, "Leave out the release, and the options about one.")
     from signer_agent.requests.reapproval import start_again
 
-    with open_desk(arguments) as desk, private_folder() as folder:
+    with open_context(arguments) as context, private_directory() as directory:
         return start_again(
-            desk, arguments.deadline, ApprovalOptions.of(arguments), folder, no_approve=arguments.no_approve
+            context,
+            arguments.deadline,
+            ApprovalOptions.of(arguments),
+            directory,
+            no_approve=arguments.no_approve,
         )
 
 
@@ -97,17 +101,17 @@ def request_release(
     arguments: Namespace, action: Action, *, lift: bool = False, person: str | None = None
 ) -> int:
     release = arguments.release or parse_release("")
-    with open_desk(arguments) as desk, private_folder() as folder:
+    with open_context(arguments) as context, private_directory() as directory:
         download = arguments.download
         if arguments.files or arguments.image:
             files, artifacts = _name_artifacts(arguments)
         else:
-            before = _find_asked_before(desk, release)
+            before = _find_asked_before(context, release)
             artifacts, download = (
                 before.request.artifacts,
                 download or require_readable(request_notes(before.request)).download,
             )
-            files = gather_files(before.request, None, ArtifactSources(), desk.agent.settings, folder)
+            files = gather_files(before.request, None, ArtifactSources(), context.agent.settings, directory)
         wish = RequestParams(
             action=action,
             release=release,
@@ -121,7 +125,9 @@ def request_release(
             lift=lift,
             on_behalf_of=person,
         )
-        return ask_for(desk, wish, files, ApprovalOptions.of(arguments), folder, no_approve=arguments.no_approve)
+        return ask_for(
+            context, wish, files, ApprovalOptions.of(arguments), directory, no_approve=arguments.no_approve
+        )
 
 
 def _ask_as_job(arguments: Namespace) -> int:
@@ -170,18 +176,18 @@ def _hash_own_files(paths: Sequence[str]) -> LocalArtifacts:
     return LocalArtifacts(hashed=tuple(hashed))
 
 
-def _find_asked_before(desk: CommandContext, release: ReleaseId) -> CeremonyState:
+def _find_asked_before(context: CommandContext, release: ReleaseId) -> CeremonyState:
     """Only bytes that were approved, or that one has signed for: a machine can ask in anybody's name."""
-    cases = [each for each in cases_of(desk.agent.history, *release) if each.request.action.releases]
+    cases = [each for each in cases_of(context.agent.history, *release) if each.request.action.releases]
     approved = [each for each in cases if each.is_committed]
-    if known := approved or [each for each in cases if each.request.signer == desk.name]:
+    if known := approved or [each for each in cases if each.request.signer == context.name]:
         return known[-1]
     reason = f"You have named no files of {release}"
-    raise UserFacingError("usage.arguments", reason, "Name them, or their folder, after the release.")
+    raise UserFacingError("usage.arguments", reason, "Name them, or their directory, after the release.")
 
 
 def _read_address(text: str) -> str:
     """Requests are public, so no password or token may be in it."""
     if not re.fullmatch(r"https?://[!-~]{1,2000}", text) or re.search(r"[?#]|://[^/]*@", text):
-        raise ArgumentTypeError("write https://HOST/FOLDER, without a user, a query or spaces")
+        raise ArgumentTypeError("write https://HOST/DIRECTORY, without a user, a query or spaces")
     return text

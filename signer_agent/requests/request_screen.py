@@ -75,6 +75,6 @@ def _facts(request: Request, rule: Rule, state: LogState) -> Iterator[tuple[str,
     yield "needs", names_text(map(_need_words, rule.quorum), limit=len(rule.quorum))
     yield "deadline", time_text(notes.deadline)
     if request.action is Action.BREAK_GLASS:
-        terms = require_readable(state.terms)
-        window, report = duration_text(terms.veto_window), duration_text(terms.report_within)
+        settings = require_readable(state.settings)
+        window, report = duration_text(settings.veto_window), duration_text(settings.report_within)
         yield "then", f"{window} for a veto; a report within {report}"

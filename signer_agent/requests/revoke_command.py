@@ -8,14 +8,14 @@ from quorumseal.kernel.documents import Subject
 from quorumseal.kernel.policy import Action
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text, names_text
-from signer_agent.releases.command_context import CommandContext, open_desk
+from signer_agent.releases.command_context import CommandContext, open_context
 from signer_agent.releases.release_argument import ReleaseId, add_release_argument
 from signer_agent.releases.release_history import find_sharing, released_as
 from signer_agent.requests.drafts import RequestParams
 from signer_agent.requests.submission import add_request_options, ask_for
 from signer_agent.review.approval import ApprovalOptions
 from signer_agent.review.local_artifacts import LocalArtifacts
-from signer_agent.review.review import private_folder
+from signer_agent.review.review import private_directory
 
 ABOUT: Final = """\
 Ask to take a release back for good: its version, and its files under whatever
@@ -35,27 +35,34 @@ def run(arguments: Namespace) -> int:
 
 
 def request_stop(arguments: Namespace, action: Action) -> int:
-    with open_desk(arguments) as desk, private_folder() as folder:
+    with open_context(arguments) as context, private_directory() as directory:
         wish = RequestParams(
             action=action,
             release=arguments.release,
-            artifacts=_choose_artifacts(desk, arguments.release, with_shared=arguments.all_files),
+            artifacts=_choose_artifacts(context, arguments.release, with_shared=arguments.all_files),
             deadline=arguments.deadline,
             why=arguments.reason,
             supersede=arguments.supersede,
         )
         return ask_for(
-            desk, wish, LocalArtifacts(), ApprovalOptions.of(arguments), folder, no_approve=arguments.no_approve
+            context,
+            wish,
+            LocalArtifacts(),
+            ApprovalOptions.of(arguments),
+            directory,
+            no_approve=arguments.no_approve,
         )
 
 
-def _choose_artifacts(desk: CommandContext, release: ReleaseId, *, with_shared: bool) -> tuple[Subject, ...]:
-    """Only a lift frees revoked bytes, so a licence file would stop every other release that has it."""
-    released = released_as(desk.agent.history, release)
+def _choose_artifacts(
+    context: CommandContext, release: ReleaseId, *, with_shared: bool
+) -> tuple[Subject, ...]:
+    """Only a lift frees revoked bytes, so a license file would stop every other release that has it."""
+    released = released_as(context.agent.history, release)
     if not released:
         return ()
     request = released[-1].request
-    sharing = {} if with_shared else find_sharing(desk.agent, request)
+    sharing = {} if with_shared else find_sharing(context.agent, request)
     shared = frozenset[bytes]().union(*sharing.values())
     own = tuple(each for each in request.artifacts if each.digest.sha256 not in shared)
     if sharing:
@@ -63,5 +70,5 @@ def _choose_artifacts(desk: CommandContext, release: ReleaseId, *, with_shared: 
         says = (
             f"{files} good as part of {release.product} {names_text(sharing)}; --all-files stops that, too."
         )
-        desk.screen.say(Severity.WARNING, says)
+        context.screen.say(Severity.WARNING, says)
     return own

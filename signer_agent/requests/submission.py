@@ -48,16 +48,16 @@ def counts_as_requester(agent: Agent, request: Request) -> bool:
 
 
 def ask_for(
-    desk: CommandContext,
+    context: CommandContext,
     wish: RequestParams,
     files: LocalArtifacts,
     consent: ApprovalOptions,
-    folder: str,
+    directory: str,
     *,
     no_approve: bool,
 ) -> int:
     """Run again after an interruption, it signs only what is still missing."""
-    agent, draft = desk.agent, draft_request(desk.agent, wish, at=now())
+    agent, draft = context.agent, draft_request(context.agent, wish, at=now())
     earlier = find_same_request(agent, wish, draft.request)
     request, subject = earlier or draft.request, subject_words(draft.request)
     if earlier is None:
@@ -69,31 +69,31 @@ def ask_for(
                 agent.send(kept.envelope, ())
     approves = not no_approve and counts_as_requester(agent, request) and not approved_roles(agent, request)
     if earlier is not None and not approves:
-        return desk.finish(
+        return context.finish(
             wish.release, f"You have already asked for {subject}.", {"request": request.digest}
         )
 
-    review = review_request(agent, request, files, wish.evidence, folder)
-    draw_request(desk.screen, request, wish.why, agent.state, review.findings)
+    review = review_request(agent, request, files, wish.evidence, directory)
+    draw_request(context.screen, request, wish.why, agent.state, review.findings)
     check_approvable(files, None)
     if not approves:
-        desk.screen.line()
+        context.screen.line()
         confirm(yes=consent.yes)
         request = send_request(agent, draft)
-        return desk.finish(wish.release, f"You asked for {subject}.", {"request": request.digest})
+        return context.finish(wish.release, f"You asked for {subject}.", {"request": request.digest})
 
-    approval = state_checks(desk, draft_approval(agent, request, consent), review, consent)
+    approval = state_checks(context, draft_approval(agent, request, consent), review, consent)
     despite = despite_words(review.warnings)
     question = f"{'Approve' if earlier else 'Ask, and approve'} it{approval_words([approval])}{despite}?"
     # --reason says what the release is for, and was written before the warnings were seen.
     excuse = consent.why if consent.yes or consent.despite else None
     why = obtain_consent(
-        desk, question, review, replace(consent, despite=consent.despite | _ASKED_FOR, why=excuse)
+        context, question, review, replace(consent, despite=consent.despite | _ASKED_FOR, why=excuse)
     )
     request = earlier or send_request(agent, draft)
     approval, review = replace(approval, request=request.digest), replace(review, request=request)
     sign_approval(agent, approval, review, why if review.warnings else None)
-    return desk.finish(
+    return context.finish(
         wish.release, f"You asked for {subject}, and approved it{despite}.", {"request": request.digest}
     )
 

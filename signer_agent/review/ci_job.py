@@ -14,18 +14,18 @@ from quorumseal.rules.policy_settings import PolicySettings
 
 
 def review_job(
-    request: Request, evidence: Mapping[str, bytes], terms: PolicySettings, *, at: datetime
+    request: Request, evidence: Mapping[str, bytes], settings: PolicySettings, *, at: datetime
 ) -> tuple[Finding, UserFacingError | None]:
     """Return what to show; and why nobody approves here, unless the token has passed."""
     try:
         check_job = import_module(PARTS["job checker"]).check_job
-        return check_job(request, evidence, terms, at=at), None
+        return check_job(request, evidence, settings, at=at), None
     except (LookupError, ImportError):
         reason = "This installation cannot check a job's token"
-        refusal = UserFacingError("job.unchecked", reason, "Install Quorumseal with its add-on forges.")
+        failure = UserFacingError("job.unchecked", reason, "Install Quorumseal with its add-on forges.")
     except UserFacingError as error:
         next_step = "Reject it, and have the job run again. If that does not help, tell your auditor."
-        refusal = (
+        failure = (
             error if error.code == "job.issuer" else UserFacingError(error.code, error.reason, next_step)
         )
-    return Finding(code="job-unproved", mark=Severity.ALARM, says=refusal.reason), refusal
+    return Finding(code="job-unproved", mark=Severity.ALARM, says=failure.reason), failure

@@ -9,11 +9,11 @@ from quorumseal.errors import UserFacingError
 from quorumseal.terminal.layout import look_of
 from signer_agent.releases.command_context import CommandContext
 from signer_agent.review.inspection import NO_COPY, gather_sample
-from signer_agent.review.review import Review, private_folder
+from signer_agent.review.review import Review, private_directory
 
 
 def show_change(
-    desk: CommandContext,
+    context: CommandContext,
     review: Review,
     *,
     as_page: bool = False,
@@ -24,16 +24,18 @@ def show_change(
     if not review.request.action.releases:
         reason = f"A request to {review.request.action} has no change to read"
         raise UserFacingError("usage.arguments", reason, "Review it without that option.")
-    if review.job_refusal:  # Drawing a diff would download and parse the previous release.
-        raise review.job_refusal
-    stream = sys.stderr if desk.as_json else sys.stdout
+    if review.job_error:  # Drawing a diff would download and parse the previous release.
+        raise review.job_error
+    stream = sys.stderr if context.as_json else sys.stdout
     look, form = look_of(stream, os.environ), DiffFormat.asked(as_page=as_page, as_json=as_json)
-    with private_folder() as folder:
+    with private_directory() as directory:
         try:
-            sample = gather_sample(desk.agent, review.request, review.files, {}, folder, for_reading=True)
+            sample = gather_sample(
+                context.agent, review.request, review.files, {}, directory, for_reading=True
+            )
         except OSError:
             raise UserFacingError("review.diff", NO_COPY, "Try again.") from None
         drawn = ask_for_diff(
-            DiffParams(sample=sample, form=form, width=look.width, colour=look.colour, source=source)
+            DiffParams(sample=sample, form=form, width=look.width, color=look.color, source=source)
         )
     return show_diff(drawn, form, stream)

@@ -18,10 +18,10 @@ from signer_agent.agent import Agent
 
 
 def name_files(paths: Sequence[str]) -> dict[str, UnhashedFile]:
-    """Return files by the names that others get: the path in a folder that is named, or the last part."""
+    """Return files by the names that others get: the path in a directory that is named, or the last part."""
     named: dict[str, UnhashedFile] = {}
     for file in find_files(paths):
-        name = file.name_in_folder or os.path.basename(file.path)
+        name = file.name_in_directory or os.path.basename(file.path)
         try:
             check_artifact_name(name).encode()
         except (FormatError, UnicodeError):
@@ -29,7 +29,7 @@ def name_files(paths: Sequence[str]) -> dict[str, UnhashedFile]:
             raise UserFacingError("usage.file", reason, "Rename it.") from None
         if named.setdefault(name, file) is not file:
             reason = f"{as_word(named[name].path)} and {as_word(file.path)} would have the same name"
-            raise UserFacingError("usage.file", reason, "Name the folder that holds both, or rename one.")
+            raise UserFacingError("usage.file", reason, "Name the directory that holds both, or rename one.")
     return named
 
 
@@ -55,14 +55,14 @@ def read_evidence(agent: Agent, case: CeremonyState) -> dict[str, bytes]:
     return {each.name: found[each.attachment].content for each in named if each.attachment in found}
 
 
-def save_evidence(evidence: Mapping[str, bytes], folder: str) -> None:
-    """The requester chose the names.  So they go into a new folder, and none is hidden, like ``.git``."""
+def save_evidence(evidence: Mapping[str, bytes], directory: str) -> None:
+    """The requester chose the names.  So they go into a new directory, and none is hidden, like ``.git``."""
     try:
-        os.mkdir(folder, mode=0o700)
+        os.mkdir(directory, mode=0o700)
         for number, (name, data) in enumerate(evidence.items(), start=1):
             plain_name = "".join(each if each.isalnum() or each in ".-" else "_" for each in name[-60:])
-            with open(os.path.join(folder, f"{number}-{plain_name}"), "xb") as file:
+            with open(os.path.join(directory, f"{number}-{plain_name}"), "xb") as file:
                 file.write(data)
     except OSError as error:
-        reason = f"The evidence cannot be saved in {as_word(folder)}: {error.strerror}"
-        raise UserFacingError("usage.file", reason, "Name a folder that is not there yet.") from None
+        reason = f"The evidence cannot be saved in {as_word(directory)}: {error.strerror}"
+        raise UserFacingError("usage.file", reason, "Name a directory that is not there yet.") from None

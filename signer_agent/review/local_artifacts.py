@@ -46,11 +46,11 @@ class LocalArtifacts(Frozen):
 
 
 def add_file_options(parser: ArgumentParser) -> None:
-    parser.add_argument("files", nargs="*", metavar="FILE", help="your copies, or their folder")
+    parser.add_argument("files", nargs="*", metavar="FILE", help="your copies, or their directory")
     parser.add_argument("--download", action="store_true", help="get missing files where the requester says")
 
 
-def usual_folders(settings: AgentSettings) -> list[str]:
+def usual_directories(settings: AgentSettings) -> list[str]:
     return [""] if settings.artifacts is None else [str(settings.artifacts), ""]
 
 
@@ -59,11 +59,11 @@ def gather_files(
     address: str | None,
     sources: ArtifactSources,
     settings: AgentSettings,
-    private_folder: str,
+    private_directory: str,
     released: Sequence[Subject] = (),
 ) -> LocalArtifacts:
     """Hash the files, and ask the registries of images; those are compared with what was ``released``."""
-    files = _gather_plain_files(request, address, sources, settings, private_folder)
+    files = _gather_plain_files(request, address, sources, settings, private_directory)
     if not any(each.uri for each in request.artifacts):
         return files
     from signer_agent.review.images import look_at_images
@@ -76,10 +76,10 @@ def _gather_plain_files(
     address: str | None,
     sources: ArtifactSources,
     settings: AgentSettings,
-    private_folder: str,
+    private_directory: str,
 ) -> LocalArtifacts:
     """Hash the signer's own copies; download what is missing, if they agree."""
-    hashed = find_artifacts(request, sources.paths, usual_folders(settings), progress_meter("Hashing"))
+    hashed = find_artifacts(request, sources.paths, usual_directories(settings), progress_meter("Hashing"))
     missing = [each for each in _missing(request, hashed) if each.uri is None]
     if address is None or not missing:
         return LocalArtifacts(hashed=tuple(hashed))
@@ -91,7 +91,7 @@ def _gather_plain_files(
         return LocalArtifacts(hashed=tuple(hashed), not_downloaded=f"--download gets them from {address}")
     try:
         hashed += download_artifacts(
-            address, missing, private_folder, settings.fetch, progress_meter("Downloading")
+            address, missing, private_directory, settings.fetch, progress_meter("Downloading")
         )
     except HttpRequestError as error:
         return LocalArtifacts(hashed=tuple(hashed), not_downloaded=f"The download failed: {error}")

@@ -19,7 +19,7 @@ from signer_agent.replica.errors import explain
 from signer_agent.review.approval import ApprovalOptions, check_may_approve, draft_approval, sign_approval
 from signer_agent.review.evidence import read_evidence
 from signer_agent.review.local_artifacts import LocalArtifacts, check_approvable
-from signer_agent.review.review import private_folder, review_request
+from signer_agent.review.review import private_directory, review_request
 
 MIN_PAUSE_SECONDS: Final = 15.0
 MAX_PAUSE_SECONDS: Final = 900.0
@@ -39,7 +39,7 @@ class AutoApprover:
 
     def check_settings(self, agent: Agent) -> None:
         if agent.settings.approve_matching and agent.settings.artifacts is None:
-            reason = "approve_matching needs a folder with this machine's own builds"
+            reason = "approve_matching needs a directory with this machine's own builds"
             next_step = f"Set artifacts in {as_word(str(agent.home.settings_file))}."
             raise UserFacingError("usage.settings", reason, next_step)
 
@@ -62,8 +62,8 @@ class AutoApprover:
             try:
                 _approve(agent, case)
                 self._screen.say(Severity.PROVED, f"This machine has the same bytes, and approved {release}.")
-            except QuorumsealError as refusal:
-                reason = explain(refusal, agent.home.option).reason
+            except QuorumsealError as error:
+                reason = explain(error, agent.home.option).reason
                 pause = min(max(2 * pause, MIN_PAUSE_SECONDS), MAX_PAUSE_SECONDS)
                 if reason != why:
                     self._screen.say(Severity.WARNING, f"This machine has not approved {release}. {reason}.")
@@ -86,13 +86,13 @@ def _approve(agent: Agent, case: CeremonyState) -> None:
     request = case.request
     draft = draft_approval(agent, request, _PLAIN_CONSENT)
     check_may_approve(agent, draft, request)
-    # Neither the present folder nor a download: the requester's own copy always matches.
-    # Nor the folder of all builds: the requester chooses the names, and could name another release's file.
+    # Neither the present directory nor a download: the requester's own copy always matches.
+    # Nor the directory of all builds: the requester chooses the names, and could name another release's file.
     built = f"{agent.settings.artifacts}/{request.product}@{request.version}"
     files = LocalArtifacts(hashed=tuple(find_artifacts(request, (), [built], no_progress)))
     check_approvable(files, "")
-    with private_folder() as folder:
-        review = review_request(agent, request, files, read_evidence(agent, case), folder)
+    with private_directory() as directory:
+        review = review_request(agent, request, files, read_evidence(agent, case), directory)
     # What is inside is for people to judge, and nobody tells a machine "despite".  It signs what it found.
     inside = [each for each in review.inspection.findings if each.code != INSPECTOR_FAILED]
     if warnings := [each for each in review.warnings if each not in inside]:

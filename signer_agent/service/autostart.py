@@ -28,12 +28,12 @@ def can_start_at_login() -> bool:
 
 def start_at_login(home: AgentHome) -> Path:
     """Start the agent of this home now and at each login; return the file that says so."""
-    name = f"quorumseal-agent-{hashlib.sha256(os.fsencode(home.folder)).hexdigest()[:8]}"
-    # -P: no module of the folder in which it starts may pass for one of ours.
-    program = [sys.executable, "-P", "-m", "quorumseal", "agent", "run", "--home", str(home.folder)]
+    name = f"quorumseal-agent-{hashlib.sha256(os.fsencode(home.directory)).hexdigest()[:8]}"
+    # -P: no module of the directory in which it starts may pass for one of ours.
+    program = [sys.executable, "-P", "-m", "quorumseal", "agent", "run", "--home", str(home.directory)]
     if _is_macos():
         file, domain = Path.home() / "Library" / "LaunchAgents" / f"{name}.plist", f"gui/{os.getuid()}"
-        _write(file, write_plist(name, program, home.folder / "agent.log"))
+        _write(file, write_plist(name, program, home.directory / "agent.log"))
         _succeeds("launchctl", "bootout", f"{domain}/{name}")  # it fails if none was running
         steps: list[tuple[str, ...]] = [("launchctl", "bootstrap", domain, str(file))]
     else:

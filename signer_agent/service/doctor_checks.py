@@ -24,9 +24,9 @@ from signer_agent.replica.witness import find_witness_name
 from signer_agent.signing import release_keys
 
 
-def examine(folder: Path) -> Iterator[DiagnosticResult]:
-    is_usual = folder.absolute() == AgentHome.find(None).folder
-    with Agent(AgentHome.find(None if is_usual else str(folder))) as agent:
+def examine(directory: Path) -> Iterator[DiagnosticResult]:
+    is_usual = directory.absolute() == AgentHome.find(None).directory
+    with Agent(AgentHome.find(None if is_usual else str(directory))) as agent:
         # In this order: the log says which key signs.
         for part in _examine_files, _examine_coordinator, _examine_key_sources:
             yield from _try(part, agent)
@@ -45,14 +45,14 @@ def _try(part: Callable[[Agent], Iterable[DiagnosticResult]], agent: Agent) -> I
     """One fault must not hide the others."""
     try:
         yield from part(agent)
-    except QuorumsealError as refusal:
-        yield refused(explain(refusal, agent.home.option))
+    except QuorumsealError as error:
+        yield refused(explain(error, agent.home.option))
 
 
 def _examine_files(agent: Agent) -> Iterator[DiagnosticResult]:
-    folder = as_word(str(agent.home.folder))
-    if agent.home.folder.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
-        yield wrong(f"Others can replace the files in {folder}", "Close it", f"chmod 700 {folder}")
+    directory = as_word(str(agent.home.directory))
+    if agent.home.directory.stat().st_mode & (stat.S_IWGRP | stat.S_IWOTH):
+        yield wrong(f"Others can replace the files in {directory}", "Close it", f"chmod 700 {directory}")
     if agent.replica.file.run("PRAGMA quick_check") != [("ok",)]:
         raise damaged(agent.home)
     yield fine("Your copy of the log is sound")
@@ -116,7 +116,7 @@ def _examine_witness(agent: Agent) -> Iterator[DiagnosticResult]:
 
 
 def _examine_policy(agent: Agent) -> Iterator[DiagnosticResult]:
-    require_readable(agent.state.terms)
+    require_readable(agent.state.settings)
     state, at = agent.state, datetime.now(UTC)
     renew = agent.home.command("policy edit --renew")
     if state.policy.expires <= at:

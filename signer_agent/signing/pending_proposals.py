@@ -18,9 +18,9 @@ def open_proposals(pending: PendingPolicyChanges, agent: Agent) -> list[Proposal
         try:
             check_follows(each, state, agent.history)
             found[each.policy.digest] = merge_proposals(None, each, state)
-        except QuorumsealError as refusal:
+        except QuorumsealError as error:
             # This is only a warning, because one member's proposal must not stop the other proposals.
-            if refusal.code == "proposal.unreadable":
+            if error.code == "proposal.unreadable":
                 agent.warn(
                     "A proposal has settings that this version cannot read. Upgrade Quorumseal to sign it."
                 )

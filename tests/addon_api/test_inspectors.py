@@ -56,7 +56,7 @@ def test_an_inspector_that_fails_has_passed_no_check(modules: Path, ending: str)
     assert ([each.code for each in found.findings], found.checks) == (["inspector-failed"], frozenset())
 
 
-def test_a_download_in_the_present_folder_is_never_taken_for_an_inspector(
+def test_a_download_in_the_present_directory_is_never_taken_for_an_inspector(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "honest.py").write_text(HONEST)

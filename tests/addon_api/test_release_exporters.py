@@ -25,7 +25,7 @@ from tests.harness.grpc_org import GrpcOrg
 
 
 class Site:
-    """A coordinator that publishes into a folder, and an outlet that signs."""
+    """A coordinator that publishes into a directory, and an outlet that signs."""
 
     def __init__(self, served: GrpcOrg, web: Path) -> None:
         self.served, self.web, self.publisher = served, web, BundleWriter(served.writer, [web])
@@ -61,7 +61,7 @@ class Site:
         self.served.link("rita").submit(sign(asked, "rita"), ())
         self.served.approve(asked)
 
-    def folders(self) -> set[str]:
+    def directories(self) -> set[str]:
         return {each.name for each in self.web.glob("*.signatures")}
 
 
@@ -84,14 +84,14 @@ def test_files_come_once_a_release_is_witnessed_and_go_when_its_revocation_is_co
     )
     site.release("2.0")
     site.work()
-    assert site.folders() == {"widget@1.0.signatures", "widget@2.0.signatures"}
+    assert site.directories() == {"widget@1.0.signatures", "widget@2.0.signatures"}
     published = site.served.link("dan").get_published(first.digest)
     assert published.beside == (("signatures/linux/SUMS.sig", b"first"),)
 
     site.revoke("1.0", first)
     assert site.host.published(first.digest).beside == ()  # even before the outlet has looked
     site.work()
-    assert site.folders() == {"widget@2.0.signatures"}
+    assert site.directories() == {"widget@2.0.signatures"}
     assert sorted(site.signed) == ["widget@1.0", "widget@2.0"]
 
 
@@ -106,7 +106,7 @@ def test_a_release_that_fails_is_named_holds_up_no_other_and_its_half_is_withdra
 
     site.revoke("1.0", first)
     site.work()
-    assert (site.folders(), site.publisher.obstacles()) == ({"widget@2.0.signatures"}, [])
+    assert (site.directories(), site.publisher.obstacles()) == ({"widget@2.0.signatures"}, [])
 
 
 def test_what_failed_is_made_again_and_so_is_what_another_key_must_sign(site: Site) -> None:
@@ -124,7 +124,7 @@ def test_a_place_that_is_emptied_gets_the_files_back(site: Site) -> None:
     shutil.rmtree(site.web)
     with closing(site.publisher):
         site.publisher.start()
-        eventually(lambda: site.folders() == {"widget@1.0.signatures"})
+        eventually(lambda: site.directories() == {"widget@1.0.signatures"})
 
 
 def test_a_name_from_a_changed_backup_writes_nothing_elsewhere(tmp_path: Path) -> None:
@@ -133,7 +133,7 @@ def test_a_name_from_a_changed_backup_writes_nothing_elsewhere(tmp_path: Path) -
     assert not [*tmp_path.iterdir()]
 
 
-def test_a_link_in_a_folders_place_is_replaced_and_not_followed(tmp_path: Path) -> None:
+def test_a_link_in_a_directories_place_is_replaced_and_not_followed(tmp_path: Path) -> None:
     (tmp_path / "dist").mkdir()
     (tmp_path / "dist" / "widget.tgz").write_text("approved")
     (tmp_path / "widget@1.0.signatures").symlink_to("dist")
@@ -145,7 +145,7 @@ def test_a_link_in_a_folders_place_is_replaced_and_not_followed(tmp_path: Path) 
 @pytest.mark.parametrize(
     "path", ["signatures/../../widget.tgz", "tar.gz/x", "signatures", "signatures//etc/x"]
 )
-def test_a_coordinator_names_no_file_outside_the_folders_of_add_ons(
+def test_a_coordinator_names_no_file_outside_the_directories_of_add_ons(
     site: Site, monkeypatch: pytest.MonkeyPatch, path: str
 ) -> None:
     asked = site.release("1.0")

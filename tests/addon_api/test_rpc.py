@@ -9,7 +9,7 @@ import pytest
 
 from quorumseal.addon_api.rpc import AddOnCall
 from tests.harness.database_org import eventually
-from tests.harness.grpc_org import GrpcOrg, refusal_of
+from tests.harness.grpc_org import GrpcOrg, error_of
 
 
 @pytest.fixture
@@ -21,9 +21,9 @@ def served(tmp_path: Path) -> Iterator[GrpcOrg]:
 def test_only_members_reach_a_service_and_only_with_small_messages(served: GrpcOrg) -> None:
     served.handlers["echo"] = lambda call: call.caller.encode() + call.message
     assert served.link("bob").call_add_on("echo", b"!") == b"bob!"
-    assert refusal_of(served.link("mallory").call_add_on, "echo", b"").code == "caller.unknown"
-    assert refusal_of(served.link("bob").call_add_on, "other", b"").code == "add_on.unknown"
-    assert refusal_of(served.link("bob").call_add_on, "echo", bytes(1 << 20)).code == "limit.size"
+    assert error_of(served.link("mallory").call_add_on, "echo", b"").code == "caller.unknown"
+    assert error_of(served.link("bob").call_add_on, "other", b"").code == "add_on.unknown"
+    assert error_of(served.link("bob").call_add_on, "echo", bytes(1 << 20)).code == "limit.size"
 
 
 def test_a_call_waits_for_its_answer_until_its_time_is_over_or_the_coordinator_stops(served: GrpcOrg) -> None:
@@ -44,5 +44,5 @@ def test_a_call_waits_for_its_answer_until_its_time_is_over_or_the_coordinator_s
         waiting = threads.submit(link.call_add_on, "wait", b"", wait_seconds=60)
         eventually(lambda: answers[2:])
         served.api.close()
-        assert refusal_of(waiting.result).code == "coordinator.unreachable"  # at this address, and at once
+        assert error_of(waiting.result).code == "coordinator.unreachable"  # at this address, and at once
         assert answers[2].cancelled()

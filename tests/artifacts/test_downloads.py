@@ -58,7 +58,7 @@ def test_no_other_address_is(url: str, address: str | None) -> None:
         check_address(url, address, prefixes=OWN)
 
 
-def test_a_redirect_out_of_the_allowed_folder_is_not_followed(tmp_path: Path) -> None:
+def test_a_redirect_out_of_the_allowed_directory_is_not_followed(tmp_path: Path) -> None:
     asked = []
 
     def answer(request: str) -> Iterable[bytes]:

@@ -14,40 +14,40 @@ SCANNED = replace(
 
 
 def eventful() -> AuditHarness:
-    office = AuditHarness()
-    evidence = (Evidence(name="tests.xml", attachment=office.attach("<tests/>")),)
-    office.release("1.0", notes=office.because("The first", evidence=evidence))
+    org = AuditHarness()
+    evidence = (Evidence(name="tests.xml", attachment=org.attach("<tests/>")),)
+    org.release("1.0", notes=org.because("The first", evidence=evidence))
 
-    warned = office.ask(version="1.1")
-    office.declare(Extension, "rita", request=warned.digest, deadline=office.now + 5 * DAY)
-    office.approve(warned, "alice", notes=office.found(SCRIPT, BUILT, why="=Our helper"))
-    office.approve(warned, "carol")
-    office.reject(office.ask(version="1.2"), "carol")
-    office.release("1.2", by="bob dan")
+    warned = org.ask(version="1.1")
+    org.declare(Extension, "rita", request=warned.digest, deadline=org.now + 5 * DAY)
+    org.approve(warned, "alice", notes=org.found(SCRIPT, BUILT, why="=Our helper"))
+    org.approve(warned, "carol")
+    org.reject(org.ask(version="1.2"), "carol")
+    org.release("1.2", by="bob dan")
 
-    office.wait(30 * DAY)  # February
-    urgent = office.release("2.0", "break-glass", notes=office.because("Logins fail"))
-    office.declare(Report, "alice", request=urgent.digest, text=office.attach("A certificate"))
-    office.release("2.0")
-    office.release("2.1", "break-glass")
-    revocation = office.release("1.0", "revoke")
-    office.release("1.0", lifts=frozenset({office.case(revocation).chain[-1].entry.digest}))
+    org.wait(30 * DAY)  # February
+    urgent = org.release("2.0", "break-glass", notes=org.because("Logins fail"))
+    org.declare(Report, "alice", request=urgent.digest, text=org.attach("A certificate"))
+    org.release("2.0")
+    org.release("2.1", "break-glass")
+    revocation = org.release("1.0", "revoke")
+    org.release("1.0", lifts=frozenset({org.case(revocation).chain[-1].entry.digest}))
 
-    office.wait(30 * DAY)  # March
-    before_theft = office.state.ledger.head
-    office.release("3.0", by="bob dan")
-    office.release("3.1", by="bob dan")
-    office.release("3.2", by="alice carol")
-    office.wait(HOUR)
-    office.block("dan", "alice bob", reason=office.attach("Left on a train"))
+    org.wait(30 * DAY)  # March
+    before_theft = org.state.ledger.head
+    org.release("3.0", by="bob dan")
+    org.release("3.1", by="bob dan")
+    org.release("3.2", by="alice carol")
+    org.wait(HOUR)
+    org.block("dan", "alice bob", reason=org.attach("Left on a train"))
     others = tuple(each for each in POLICY.signers if each.name != "dan")
-    office.change(
+    org.change(
         signers=(*others, signer("dan/2", "security")),
         revoked_keys=revoked_keys("dan dan/spare", before_theft),
     )
-    office.release("3.0")
-    office.change(rules=(SCANNED, *POLICY.rules[1:]))
-    office.release("3.3", waivers=names("scan"))
-    office.change(log=witnessed_log(origin="log.acme.example/2"))
-    office.look()
-    return office
+    org.release("3.0")
+    org.change(rules=(SCANNED, *POLICY.rules[1:]))
+    org.release("3.3", waivers=names("scan"))
+    org.change(log=witnessed_log(origin="log.acme.example/2"))
+    org.look()
+    return org

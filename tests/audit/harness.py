@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An auditor with a folder, a trust file and no agent; and an office that hands them copies of its log."""
+"""An auditor with a directory, a trust file and no agent; and an org that hands them copies of its log."""
 
 import json
 from collections.abc import Iterator
@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from quorumseal.kernel.documents import write_file
 from quorumseal.rules.proposals import Proposal
-from quorumseal.wire.transfer_files import Item, write_parcel
+from quorumseal.wire.transfer_files import Item, write_transfer_file
 from quorumseal.wire.transport import LogPage
 from tests.harness.operator_cli import type_in
 from tests.harness.org_with_findings import OrgWithFindings
@@ -43,22 +43,22 @@ def run(line: str) -> CommandResult:
     return type_in(line, ends=None)
 
 
-def hand_over(office: AuditHarness, name: str = "log") -> str:
-    """Write a copy and the trust file into the present folder, and return the options that name them."""
-    write_parcel(name, office.items())
-    Path("trust.json").write_bytes(write_file(office.trust))
+def hand_over(org: AuditHarness, name: str = "log") -> str:
+    """Write a copy and the trust file into the present directory, and return the options that name them."""
+    write_transfer_file(name, org.items())
+    Path("trust.json").write_bytes(write_file(org.trust))
     return f"{name} --trust trust.json"
 
 
-def check(office: AuditHarness, options: str = "") -> CommandResult:
-    return run(f"audit check {hand_over(office)} {options}")
+def check(org: AuditHarness, options: str = "") -> CommandResult:
+    return run(f"audit check {hand_over(org)} {options}")
 
 
-def explained(office: AuditHarness, options: str = "") -> dict[str, list[str]]:
+def explained(org: AuditHarness, options: str = "") -> dict[str, list[str]]:
     """Return the sentences of ``audit check`` by question, for those that have any."""
-    found = json.loads(check(office, f"{options} --json").out)["to_explain"]
+    found = json.loads(check(org, f"{options} --json").out)["to_explain"]
     return {name: [row["says"] for row in rows] for name, rows in found.items() if rows}
 
 
-def ask(office: AuditHarness, question: str) -> Any:
-    return run(f"audit query {question} --log {hand_over(office)} --json").json["rows"]
+def ask(org: AuditHarness, question: str) -> Any:
+    return run(f"audit query {question} --log {hand_over(org)} --json").json["rows"]

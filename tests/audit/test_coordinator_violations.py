@@ -20,103 +20,99 @@ from tests.harness.keys import secret
 from tests.harness.table_tests import for_each_row
 
 
-def force_approvals(office: AuditHarness, asked: Request, by: str = "alice carol") -> Request:
+def force_approvals(org: AuditHarness, asked: Request, by: str = "alice carol") -> Request:
     for label in by.split():
-        office.force(
-            "statement", approval(label, asked, office.now, ROLES, notes=office.found()).to_json(), asked
-        )
+        org.force("statement", approval(label, asked, org.now, ROLES, notes=org.found()).to_json(), asked)
     return asked
 
 
-def force_commit(office: AuditHarness, asked: Request) -> None:
-    office.force("commit", None, asked)
-    office.force("status", {"head": office.state.ledger.head})
+def force_commit(org: AuditHarness, asked: Request) -> None:
+    org.force("commit", None, asked)
+    org.force("status", {"head": org.state.ledger.head})
 
 
-def force_request(office: AuditHarness, asked: Request) -> Request:
-    office.force("statement", sign(asked, asked.signer).to_json(), asked)
+def force_request(org: AuditHarness, asked: Request) -> Request:
+    org.force("statement", sign(asked, asked.signer).to_json(), asked)
     return asked
 
 
-def skip_veto_window(office: AuditHarness) -> None:
-    force_commit(office, office.approve(office.ask("rita", "break-glass")))
+def skip_veto_window(org: AuditHarness) -> None:
+    force_commit(org, org.approve(org.ask("rita", "break-glass")))
 
 
-def count_late_approval(office: AuditHarness) -> None:
-    asked = office.approve(office.ask(notes=RequestNotes(deadline=office.now + HOUR).to_json()), "alice")
-    office.now += 2 * HOUR
-    force_commit(office, force_approvals(office, asked, "carol"))
+def count_late_approval(org: AuditHarness) -> None:
+    asked = org.approve(org.ask(notes=RequestNotes(deadline=org.now + HOUR).to_json()), "alice")
+    org.now += 2 * HOUR
+    force_commit(org, force_approvals(org, asked, "carol"))
 
 
-def count_blocked_key(office: AuditHarness) -> None:
-    office.block("dan", "alice bob")
-    force_commit(office, force_approvals(office, office.ask(), "alice dan"))
+def count_blocked_key(org: AuditHarness) -> None:
+    org.block("dan", "alice bob")
+    force_commit(org, force_approvals(org, org.ask(), "alice dan"))
 
 
-def exceed_quota(office: AuditHarness) -> None:
+def exceed_quota(org: AuditHarness) -> None:
     for version in "123":
-        office.release(version, "break-glass")
-    force_request(office, office.draft("rita", "break-glass", "4"))
+        org.release(version, "break-glass")
+    force_request(org, org.draft("rita", "break-glass", "4"))
 
 
-def take_other_bytes(office: AuditHarness) -> None:
-    office.release()
-    force_request(office, office.draft(artifacts=(subject(content=b"other"),)))
+def take_other_bytes(org: AuditHarness) -> None:
+    org.release()
+    force_request(org, org.draft(artifacts=(subject(content=b"other"),)))
 
 
-def withhold_commit(office: AuditHarness) -> None:
-    asked = force_approvals(office, office.ask())
-    office.now += HOUR
-    force_commit(office, asked)
+def withhold_commit(org: AuditHarness) -> None:
+    asked = force_approvals(org, org.ask())
+    org.now += HOUR
+    force_commit(org, asked)
 
 
-def abort_despite_quorum(office: AuditHarness) -> None:
-    office.force("abort", {"ending": "expired"}, force_approvals(office, office.ask()))
+def abort_despite_quorum(org: AuditHarness) -> None:
+    org.force("abort", {"ending": "expired"}, force_approvals(org, org.ask()))
 
 
-def ignore_veto(office: AuditHarness) -> None:
-    asked = office.ask()
-    office.force("statement", rejection("carol", asked, office.now, ROLES).to_json(), asked)
+def ignore_veto(org: AuditHarness) -> None:
+    asked = org.ask()
+    org.force("statement", rejection("carol", asked, org.now, ROLES).to_json(), asked)
 
 
-def ignore_deadline(office: AuditHarness) -> None:
-    office.ask()
-    office.now += 4 * DAY
-    office.force("status", {"head": office.state.ledger.head})
+def ignore_deadline(org: AuditHarness) -> None:
+    org.ask()
+    org.now += 4 * DAY
+    org.force("status", {"head": org.state.ledger.head})
 
 
-def ignore_successor(office: AuditHarness) -> None:
-    first = office.ask()
+def ignore_successor(org: AuditHarness) -> None:
+    first = org.ask()
     force_request(
-        office, office.draft(notes=RequestNotes(deadline=office.now + DAY, supersedes=first.digest).to_json())
+        org, org.draft(notes=RequestNotes(deadline=org.now + DAY, supersedes=first.digest).to_json())
     )
 
 
-def ignore_rival(office: AuditHarness) -> None:
-    office.ask("bob", artifacts=(subject(content=b"other"),))
-    force_commit(office, force_approvals(office, office.ask()))
+def ignore_rival(org: AuditHarness) -> None:
+    org.ask("bob", artifacts=(subject(content=b"other"),))
+    force_commit(org, force_approvals(org, org.ask()))
 
 
-def park_veto(office: AuditHarness) -> None:
-    asked = office.ask()
-    office.force("note", rejection("carol", asked, office.now, ROLES).to_json(), asked)
+def park_veto(org: AuditHarness) -> None:
+    asked = org.ask()
+    org.force("note", rejection("carol", asked, org.now, ROLES).to_json(), asked)
 
 
 def note_extension(signer: str, by: str) -> Callable[[AuditHarness], object]:
-    def write(office: AuditHarness) -> None:
-        asked = office.ask()
-        said = Extension(
-            signer=signer, signed_at=office.now, request=asked.digest, deadline=office.now + 5 * DAY
-        )
-        office.force("note", sign(said, by).to_json(), asked)
+    def write(org: AuditHarness) -> None:
+        asked = org.ask()
+        said = Extension(signer=signer, signed_at=org.now, request=asked.digest, deadline=org.now + 5 * DAY)
+        org.force("note", sign(said, by).to_json(), asked)
 
     return write
 
 
-def skip_daily_status(office: AuditHarness) -> None:
-    office.now += 2 * DAY
-    office.ask()
-    office.ask(version="2.0")
+def skip_daily_status(org: AuditHarness) -> None:
+    org.now += 2 * DAY
+    org.ask()
+    org.ask(version="2.0")
 
 
 ATTACKS = [
@@ -156,14 +152,14 @@ ATTACKS = [
 
 @pytest.mark.slow
 def test_hourly_status_entries_are_no_breach_and_only_the_daily_one_is_demanded() -> None:
-    office = AuditHarness(log=witnessed_log("alice ci"))
+    org = AuditHarness(log=witnessed_log("alice ci"))
     for _ in range(48):
-        office.wait(HOUR)
-        office.look("ci")
-    office.now += 5 * HOUR
-    office.ask()
-    assert sum(logged.entry.type == "status" for logged in office.store.entries) == 49
-    assert check(office).exit == 0
+        org.wait(HOUR)
+        org.look("ci")
+    org.now += 5 * HOUR
+    org.ask()
+    assert sum(logged.entry.type == "status" for logged in org.store.entries) == 49
+    assert check(org).exit == 0
 
 
 @pytest.mark.slow
@@ -171,57 +167,57 @@ def test_hourly_status_entries_are_no_breach_and_only_the_daily_one_is_demanded(
 def test_each_breach_of_the_coordinator_is_named(
     attack: Callable[[AuditHarness], object], codes: str, words: str
 ) -> None:
-    attack(office := AuditHarness())
-    answer = check(office)
+    attack(org := AuditHarness())
+    answer = check(org)
     assert (answer.exit, answer.out.startswith("✗ acme's coordinator broke its rules")) == (3, True)
     assert words in answer.text
-    assert [each["code"] for each in ask(office, "breaches")] == codes.split()
+    assert [each["code"] for each in ask(org, "breaches")] == codes.split()
 
 
 def test_a_request_that_stays_open_after_its_requester_was_blocked_is_a_breach() -> None:
-    office = AuditHarness()
-    request = office.ask("rita")
-    keys = keys_of("rita", office.state.policy, office.state.root)
-    block = KeyBlock(signer="rita", signed_at=office.now, policy=request.policy, owner="rita", keys=keys)
-    office.force("note", sign(block, "rita").to_json())
-    (breach,) = ask(office, "breaches")
+    org = AuditHarness()
+    request = org.ask("rita")
+    keys = keys_of("rita", org.state.policy, org.state.root)
+    block = KeyBlock(signer="rita", signed_at=org.now, policy=request.policy, owner="rita", keys=keys)
+    org.force("note", sign(block, "rita").to_json())
+    (breach,) = ask(org, "breaches")
     assert breach["code"] == "left-open"
     assert "left widget@1.0 open, though that was void" in breach["says"]
 
 
 def test_a_flood_of_one_breach_hides_no_other() -> None:
-    office = AuditHarness()
+    org = AuditHarness()
     for number in range(150):
-        office.force("note", {"junk": number})
-    park_veto(office)
-    *flood, last = ask(office, "breaches")
+        org.force("note", {"junk": number})
+    park_veto(org)
+    *flood, last = ask(org, "breaches")
     assert (len(flood), last["code"]) == (100, "parked")
     assert "more of this kind" in flood[-1]["says"]
 
 
-def act_at_random(office: AuditHarness, random: Random) -> None:
+def act_at_random(org: AuditHarness, random: Random) -> None:
     who, version = random.choice(["alice", "bob", "carol", "dan", "rita"]), random.choice("1234")
-    asked = random.choice([*office.state.open.values()]).request if office.state.open else None
+    asked = random.choice([*org.state.open.values()]).request if org.state.open else None
     match random.randrange(20):
         case 0 | 1 | 2 | 3:
             notes = RequestNotes(
-                deadline=office.now + DAY,
+                deadline=org.now + DAY,
                 supersedes=asked.digest if asked and random.random() < 0.3 else None,
             )
             action = random.choice(["release", "release", "break-glass", "hold", "revoke"])
-            office.ask(who, action, version, notes=notes.to_json())
+            org.ask(who, action, version, notes=notes.to_json())
         case 4 if asked:
-            office.reject(asked, who)
+            org.reject(asked, who)
         case 5 if asked:
-            office.declare(Extension, asked.signer, request=asked.digest, deadline=office.now + 2 * DAY)
+            org.declare(Extension, asked.signer, request=asked.digest, deadline=org.now + 2 * DAY)
         case 6 | 7:
-            office.wait(random.choice([MINUTE, 11 * MINUTE, 5 * HOUR, 2 * DAY]))
+            org.wait(random.choice([MINUTE, 11 * MINUTE, 5 * HOUR, 2 * DAY]))
         case 8 | 9:
-            office.look()
+            org.look()
         case 10:
-            office.block("dan", who) if random.random() < 0.3 else office.change()
+            org.block("dan", who) if random.random() < 0.3 else org.change()
         case _ if asked:
-            office.approve(asked, who)
+            org.approve(asked, who)
         case _:
             pass
 
@@ -231,27 +227,27 @@ def act_at_random(office: AuditHarness, random: Random) -> None:
 def test_an_honest_coordinator_is_never_accused_whatever_people_do_and_however_long_it_is_away(
     seed: int,
 ) -> None:
-    office, random = AuditHarness(), Random(seed)
+    org, random = AuditHarness(), Random(seed)
     for _ in range(200):
         with suppress(QuorumsealError):
-            act_at_random(office, random)
-        office.wait(0 * MINUTE)
-    assert office.state.size > 50
-    assert ask(office, "breaches") == []
+            act_at_random(org, random)
+        org.wait(0 * MINUTE)
+    assert org.state.size > 50
+    assert ask(org, "breaches") == []
 
 
-def release_under_unreadable_settings(office: AuditHarness) -> None:
-    office.change_by_newer_version()
-    force_commit(office, force_approvals(office, office.force_request()))
+def release_under_unreadable_settings(org: AuditHarness) -> None:
+    org.change_by_newer_version()
+    force_commit(org, force_approvals(org, org.force_request()))
 
 
-def release_with_unreadable_notes(office: AuditHarness) -> None:
-    force_commit(office, force_approvals(office, office.force_request(notes={"future_field": 1})))
+def release_with_unreadable_notes(org: AuditHarness) -> None:
+    force_commit(org, force_approvals(org, org.force_request(notes={"future_field": 1})))
 
 
-def log_a_statement_of_a_newer_type(office: AuditHarness) -> None:
-    payload = write_payload(office.draft()).replace(b"/request/v1", b"/future/v1")
-    office.force("note", sign_payload(payload, secret("rita")).to_json())
+def log_a_statement_of_a_newer_type(org: AuditHarness) -> None:
+    payload = write_payload(org.draft()).replace(b"/request/v1", b"/future/v1")
+    org.force("note", sign_payload(payload, secret("rita")).to_json())
 
 
 @pytest.mark.parametrize(
@@ -265,46 +261,46 @@ def log_a_statement_of_a_newer_type(office: AuditHarness) -> None:
 def test_unreadable_content_makes_the_audit_incomplete_and_is_no_breach(
     story: Callable[[AuditHarness], None], content: str
 ) -> None:
-    office = AuditHarness()
-    story(office)
-    answer = check(office)
-    assert (answer.exit != 0, ask(office, "breaches")) == (True, [])
+    org = AuditHarness()
+    story(org)
+    answer = check(org)
+    assert (answer.exit != 0, ask(org, "breaches")) == (True, [])
     assert f"This version cannot read {content}, so the audit is incomplete" in answer.text
 
 
 UNKNOWN = {"future_field": 1}
 
 
-def skip_veto_window_of_unreadable_request(office: AuditHarness) -> None:
-    force_commit(office, force_approvals(office, office.force_request("rita", "break-glass", notes=UNKNOWN)))
+def skip_veto_window_of_unreadable_request(org: AuditHarness) -> None:
+    force_commit(org, force_approvals(org, org.force_request("rita", "break-glass", notes=UNKNOWN)))
 
 
-def exceed_quota_with_unreadable_request(office: AuditHarness) -> None:
+def exceed_quota_with_unreadable_request(org: AuditHarness) -> None:
     for version in "123":
-        office.release(version, "break-glass")
-    office.force_request("rita", "break-glass", "4", notes=UNKNOWN)
+        org.release(version, "break-glass")
+    org.force_request("rita", "break-glass", "4", notes=UNKNOWN)
 
 
-def count_blocked_key_for_unreadable_request(office: AuditHarness) -> None:
-    office.block("dan", "alice bob")
-    force_commit(office, force_approvals(office, office.force_request(notes=UNKNOWN), "alice dan"))
+def count_blocked_key_for_unreadable_request(org: AuditHarness) -> None:
+    org.block("dan", "alice bob")
+    force_commit(org, force_approvals(org, org.force_request(notes=UNKNOWN), "alice dan"))
 
 
-def admit_unreadable_approval_after_rejection(office: AuditHarness) -> None:
-    request = office.reject(office.ask(), "bob")
-    office.force("statement", approval("bob", request, office.now, ROLES, notes=UNKNOWN).to_json(), request)
+def admit_unreadable_approval_after_rejection(org: AuditHarness) -> None:
+    request = org.reject(org.ask(), "bob")
+    org.force("statement", approval("bob", request, org.now, ROLES, notes=UNKNOWN).to_json(), request)
 
 
-def ignore_veto_of_unreadable_request(office: AuditHarness) -> None:
-    request = office.force_request(notes=UNKNOWN)
-    office.force("statement", rejection("carol", request, office.now, ROLES).to_json(), request)
+def ignore_veto_of_unreadable_request(org: AuditHarness) -> None:
+    request = org.force_request(notes=UNKNOWN)
+    org.force("statement", rejection("carol", request, org.now, ROLES).to_json(), request)
 
 
-def replace_and_expire_as_a_newer_coordinator_may(office: AuditHarness) -> None:
-    first = office.force_request(notes=UNKNOWN)
-    second = office.force_request(notes=UNKNOWN | {"supersedes": first.digest})
-    office.force("abort", {"ending": "superseded"}, first)
-    office.force("abort", {"ending": "expired"}, second)
+def replace_and_expire_as_a_newer_coordinator_may(org: AuditHarness) -> None:
+    first = org.force_request(notes=UNKNOWN)
+    second = org.force_request(notes=UNKNOWN | {"supersedes": first.digest})
+    org.force("abort", {"ending": "superseded"}, first)
+    org.force("abort", {"ending": "expired"}, second)
 
 
 @pytest.mark.parametrize(
@@ -321,32 +317,32 @@ def replace_and_expire_as_a_newer_coordinator_may(office: AuditHarness) -> None:
 def test_unreadable_notes_hide_no_breach_of_a_rule_that_does_not_read_them(
     story: Callable[[AuditHarness], None], codes: list[str]
 ) -> None:
-    story(office := AuditHarness())
-    assert [breach["code"] for breach in ask(office, "breaches")] == codes
+    story(org := AuditHarness())
+    assert [breach["code"] for breach in ask(org, "breaches")] == codes
 
 
 def test_unreadable_notes_of_a_cancellation_or_block_leave_the_audit_complete() -> None:
-    office = AuditHarness()
-    office.declare(Rejection, "rita", request=office.ask().digest, roles=frozenset(), notes=UNKNOWN)
-    office.look()
-    answer = check(office)
+    org = AuditHarness()
+    org.declare(Rejection, "rita", request=org.ask().digest, roles=frozenset(), notes=UNKNOWN)
+    org.look()
+    answer = check(org)
     assert answer.exit == 0
     assert "cannot read the notes of a rejection or block that rita signed" in answer.text
-    office.block("dan", "alice bob", notes=UNKNOWN)
-    assert "incomplete" not in check(office).text
+    org.block("dan", "alice bob", notes=UNKNOWN)
+    assert "incomplete" not in check(org).text
 
 
 def test_the_audit_names_a_renewal_and_reports_a_false_one_as_a_breach() -> None:
-    office = AuditHarness()
-    request = office.approve(office.ask(), "alice", notes={})
-    original = office.case(request).ceremony.decisions[0].decision.digest
-    office.change()
-    resumed = office.approve(office.resume(request), "alice", "engineering", notes={"renews": original})
-    rows = ask(office, "approvals")
-    assert ([row["renews"] for row in rows], ask(office, "breaches")) == ([None, original], [])
+    org = AuditHarness()
+    request = org.approve(org.ask(), "alice", notes={})
+    original = org.case(request).ceremony.decisions[0].decision.digest
+    org.change()
+    resumed = org.approve(org.resume(request), "alice", "engineering", notes={"renews": original})
+    rows = ask(org, "approvals")
+    assert ([row["renews"] for row in rows], ask(org, "breaches")) == ([None, original], [])
     assert rows[1]["says"].endswith("by renewing an earlier approval without a new review")
-    false = approval("carol", resumed, office.now, "security", notes={"renews": original})
-    office.force("statement", false.to_json(), resumed)
-    force_commit(office, resumed)
-    (breach,) = ask(office, "breaches")
+    false = approval("carol", resumed, org.now, "security", notes={"renews": original})
+    org.force("statement", false.to_json(), resumed)
+    force_commit(org, resumed)
+    (breach,) = ask(org, "breaches")
     assert "It took carol's approval" in breach["says"]

@@ -20,7 +20,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PublicKey
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.publication import make_status
-from quorumseal.wire.transfer_files import Item, SplitViewProof, read_parcel, write_parcel
+from quorumseal.wire.transfer_files import Item, SplitViewProof, read_transfer_file, write_transfer_file
 from quorumseal.wire.transport import LogPage
 from quorumseal_addons.audit.log_verification import temporary_store
 from tests.audit.exception_history import eventful
@@ -32,18 +32,18 @@ from tests.harness.table_tests import for_each_row
 
 
 def released(*versions: str) -> AuditHarness:
-    office = AuditHarness()
+    org = AuditHarness()
     for version in versions:
-        office.release(version, notes=office.because(f"Why {version}"))
-    return office
+        org.release(version, notes=org.because(f"Why {version}"))
+    return org
 
 
 def forgeries() -> dict[str, list[Item]]:
-    office = released("1.0")
-    page = office.page()
+    org = released("1.0")
+    page = org.page()
     first, *middle, last = page.entries
-    by_stranger = sign_checkpoint(office.state.checkpoint, secret("bob"))
-    office.change(log=witnessed_log(origin="acme/2"))
+    by_stranger = sign_checkpoint(org.state.checkpoint, secret("bob"))
+    org.change(log=witnessed_log(origin="acme/2"))
     return {
         "nothing": [],
         "no checkpoint": [replace(page, checkpoint=b"")],
@@ -53,7 +53,7 @@ def forgeries() -> dict[str, list[Item]]:
         "another time": [replace(page, entries=(first, *middle, last.replace(b"09:01:00", b"09:01:01")))],
         "more than is signed": [page, replace(page, entries=(last,), checkpoint=b"")],
         "a stranger's checkpoint": [replace(page, checkpoint=by_stranger)],
-        "an unsigned old log": [replace(page, checkpoint=b""), office.page()],
+        "an unsigned old log": [replace(page, checkpoint=b""), org.page()],
         "another root": [AuditHarness(root=replace(ROOT, quorum=(need("root", 3),))).page()],
     }
 
@@ -61,20 +61,20 @@ def forgeries() -> dict[str, list[Item]]:
 def test_a_copy_that_was_changed_or_made_up_gets_no_answer() -> None:
     copy = hand_over(released())
     for title, items in forgeries().items():
-        write_parcel("log", items)
+        write_transfer_file("log", items)
         answer = run(f"audit check {copy}")
         assert (answer.exit, answer.out) == (3, ""), title
 
 
 @pytest.mark.slow
 def test_a_pack_has_the_answers_of_the_commands_and_is_made_again_byte_for_byte() -> None:
-    office = eventful()
-    assert run(f"audit export pack --sample dice --log {hand_over(office)}").exit == 0
+    org = eventful()
+    assert run(f"audit export pack --sample dice --log {hand_over(org)}").exit == 0
     assert {**json.loads(Path("pack/summary.json").read_text()), "done": False, "pack_defects": []} == run(
         "audit check pack --trust trust.json --json"
     ).json
     summary = json.loads(Path("pack/summary.json").read_text())
-    assert summary["to_explain"] == check(office, "--json").json["to_explain"]
+    assert summary["to_explain"] == check(org, "--json").json["to_explain"]
     assert len(Path("pack/records.jsonl").read_text().splitlines()) == summary["releases"] == 9
     waivers = run("audit query waivers --csv --log log --trust trust.json").out
     assert Path("pack/tables/waivers.csv").read_bytes().decode() == waivers
@@ -90,7 +90,7 @@ def test_a_pack_has_the_answers_of_the_commands_and_is_made_again_byte_for_byte(
 @pytest.mark.slow
 def test_a_pack_has_only_the_texts_that_its_period_needs() -> None:
     run(f"audit export pack --until 2024-01 --log {hand_over(eventful())}")
-    texts = {each.content for each in read_parcel("pack/log.transfer") if isinstance(each, Attachment)}
+    texts = {each.content for each in read_transfer_file("pack/log.transfer") if isinstance(each, Attachment)}
     assert {b"The first", b"<tests/>"} <= texts
     assert [each.read_bytes() for each in Path("pack/evidence").iterdir()] == [b"<tests/>"]
     assert not {b"Logins fail", b"Left on a train"} & texts
@@ -132,12 +132,12 @@ def link_summary(pack: Path) -> None:
 
 
 def change_reason(pack: Path) -> None:
-    items = list(read_parcel(str(pack / "log.transfer")))
+    items = list(read_transfer_file(str(pack / "log.transfer")))
     changed = (
         Attachment(data=each.data.replace(b"Why", b"Lie")) if isinstance(each, Attachment) else each
         for each in items
     )
-    write_parcel(str(pack / "log.transfer"), changed)
+    write_transfer_file(str(pack / "log.transfer"), changed)
 
 
 @pytest.mark.slow
@@ -201,47 +201,47 @@ def test_two_auditors_copies_prove_a_fork_to_a_third(ours: str, theirs: str) -> 
 def test_an_earlier_copy_agrees_and_a_later_one_shows_that_this_one_is_not_all() -> None:
     hand_over(released("1.0"), "earlier")
     hand_over(released("1.0", "2.0", "3.0"), "later")
-    office = released("1.0", "2.0")
-    answers = [check(office, f"--against {each}") for each in ("earlier", "later")]
+    org = released("1.0", "2.0")
+    answers = [check(org, f"--against {each}") for each in ("earlier", "later")]
     assert [(each.exit, "✓ Nothing in" in each.text) for each in answers] == [(0, True), (7, False)]
 
 
 def test_a_bundle_of_another_history_convicts_and_one_of_this_does_not() -> None:
-    office = released("1.0")
-    hidden = deepcopy(office)
+    org = released("1.0")
+    hidden = deepcopy(org)
     Path("hidden.json").write_bytes(hidden.bundle(hidden.release("6.6")))
-    assert "is of a longer log" in check(office, "--against hidden.json").text
-    Path("true.json").write_bytes(office.bundle(office.release("2.0")))
-    assert [check(office, f"--against {each}.json").exit for each in ("true", "hidden")] == [0, 3]
-    assert check(office, "--against trust.json").err.startswith(
+    assert "is of a longer log" in check(org, "--against hidden.json").text
+    Path("true.json").write_bytes(org.bundle(org.release("2.0")))
+    assert [check(org, f"--against {each}.json").exit for each in ("true", "hidden")] == [0, 3]
+    assert check(org, "--against trust.json").err.startswith(
         "✗ trust.json is no pack, copy, bundle or status"
     )
 
 
 def test_nobody_is_convicted_by_what_the_logs_key_has_not_signed() -> None:
-    office, other = released("1.0"), released("2.0")
+    org, other = released("1.0"), released("2.0")
     framed = sign_checkpoint(other.state.checkpoint, secret("bob"))
-    nodes = office.state.ledger.tree.nodes
-    for smaller in (framed, office.checkpoint()):
-        write_parcel(
-            "proof", [SplitViewProof(smaller=smaller, larger=office.checkpoint(), frontier=nodes, leaves=())]
+    nodes = org.state.ledger.tree.nodes
+    for smaller in (framed, org.checkpoint()):
+        write_transfer_file(
+            "proof", [SplitViewProof(smaller=smaller, larger=org.checkpoint(), frontier=nodes, leaves=())]
         )
-        answer = check(office, "--against proof")
+        answer = check(org, "--against proof")
         assert (answer.exit, "proves nothing" in answer.text) == (7, True)
 
 
 def test_a_status_file_that_hides_a_revocation_is_found() -> None:
-    office = released("1.0")
-    Path("old.json").write_bytes(office.status_file())
-    before = office.state
-    office.release(action="revoke")
-    office.wait(HOUR)
-    made = make_status(before, office.store, office.prove, at=office.now)
+    org = released("1.0")
+    Path("old.json").write_bytes(org.status_file())
+    before = org.state
+    org.release(action="revoke")
+    org.wait(HOUR)
+    made = make_status(before, org.store, org.prove, at=org.now)
     assert made is not None
     Path("stale.json").write_bytes(write_file(StatusFile(signed=made[0], status=sign(made[1], "log"))))
-    Path("true.json").write_bytes(office.status_file())
+    Path("true.json").write_bytes(org.status_file())
     found = [
-        check(office, f"--against {each}.json --json").json["to_explain"]["breaches"]
+        check(org, f"--against {each}.json --json").json["to_explain"]["breaches"]
         for each in ("old", "true", "stale")
     ]
     assert [len(each) for each in found] == [0, 0, 1]
@@ -249,12 +249,12 @@ def test_a_status_file_that_hides_a_revocation_is_found() -> None:
 
 
 def test_entries_are_streamed_from_a_position_and_only_what_counts_has_a_signer() -> None:
-    office = released("1.0")
-    asked = office.ask(version="2.0")
-    office.force("note", rejection("carol", asked, office.now, ROLES).to_json(), asked)
+    org = released("1.0")
+    asked = org.ask(version="2.0")
+    org.force("note", rejection("carol", asked, org.now, ROLES).to_json(), asked)
     lines = [
         json.loads(each)
-        for each in run(f"audit export --entries --position 4 --log {hand_over(office)}").out.splitlines()
+        for each in run(f"audit export --entries --position 4 --log {hand_over(org)}").out.splitlines()
     ]
     assert [(each["position"], each["type"], each["signer"], each["version"]) for each in lines] == [
         (4, "statement", "carol", "1.0"),
@@ -264,8 +264,8 @@ def test_entries_are_streamed_from_a_position_and_only_what_counts_has_a_signer(
         (8, "statement", "rita", "2.0"),
         (9, "note", None, None),
     ]
-    assert lines[0]["entry"].encode() == office.store.entries[4].entry.data
-    assert len(ask(office, "breaches")) == 1
+    assert lines[0]["entry"].encode() == org.store.entries[4].entry.data
+    assert len(ask(org, "breaches")) == 1
 
 
 def test_a_log_in_many_pages_is_the_same_log() -> None:
@@ -276,5 +276,5 @@ def test_a_log_in_many_pages_is_the_same_log() -> None:
         LogPage(origin=page.origin, start=index, entries=(each,), is_last=False)
         for index, each in enumerate(page.entries)
     ]
-    write_parcel("log", [*released("1.0").attachments.values(), *pages, replace(page, entries=())])
+    write_transfer_file("log", [*released("1.0").attachments.values(), *pages, replace(page, entries=())])
     assert run(f"audit check {copy} --json").json == whole

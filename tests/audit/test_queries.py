@@ -26,24 +26,24 @@ def quarter() -> AuditHarness:
 
 
 def test_plain_releases_need_no_explanation_and_the_answer_says_how_far_it_knows() -> None:
-    (office := AuditHarness()).release()
-    office.reject(office.ask(version="2.0"), "rita")
-    office.release("2.0")
-    office.change(expires=office.now + 400 * DAY)
-    answer = check(office)
+    (org := AuditHarness()).release()
+    org.reject(org.ask(version="2.0"), "rita")
+    org.release("2.0")
+    org.change(expires=org.now + 400 * DAY)
+    answer = check(org)
     assert (answer.exit, answer.out.splitlines()[0]) == (0, "✓ acme's log shows no broken or bent rule")
     assert re.search("As of entry 18, of 8 Jan 2024, 09:03 UTC .* What no log can show", answer.text)
 
 
 def test_nobody_is_said_to_have_approved_despite_a_warning_that_only_a_colleague_had() -> None:
-    office = AuditHarness()
-    asked = office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
-    office.approve(asked, "carol", notes=office.found(SCRIPT, replace(SCRIPT, code="tests")))
-    office.look()
-    assert explained(office)["warnings"] == [
+    org = AuditHarness()
+    asked = org.approve(org.ask(), "alice", notes=org.found(SCRIPT))
+    org.approve(asked, "carol", notes=org.found(SCRIPT, replace(SCRIPT, code="tests")))
+    org.look()
+    assert explained(org)["warnings"] == [
         "alice approved widget@1.0 despite 1 warning: script; carol despite 2 warnings: script and tests"
     ]
-    assert ask(office, "approvals")[1]["says"].endswith("despite 2 warnings: script and tests")
+    assert ask(org, "approvals")[1]["says"].endswith("despite 2 warnings: script and tests")
 
 
 @pytest.mark.slow
@@ -89,8 +89,8 @@ def test_each_thing_belongs_to_one_month(quarter: AuditHarness) -> None:
 
 
 def test_a_log_that_ends_before_the_period_gives_no_clean_answer() -> None:
-    (office := AuditHarness()).release()
-    answer = check(office, "--until 2024-01")
+    (org := AuditHarness()).release()
+    answer = check(org, "--until 2024-01")
     assert (answer.exit, answer.out[0]) == (7, "?")
     assert "The log ends on 8 Jan 2024, 09:01 UTC, before the period does" in answer.text
 
@@ -122,14 +122,14 @@ def test_a_key_has_one_name_in_all_answers_and_it_is_told_how_far_it_counts(quar
 
 
 def test_a_block_without_a_revocation_and_a_revocation_without_a_block_are_told() -> None:
-    office = AuditHarness()
-    office.release(by="alice dan")
-    office.release(action="revoke")
-    office.block("rita", "alice")
-    office.block("ci", "alice bob")
-    office.change(signers=POLICY.signers[:3] + POLICY.signers[4:], revoked_keys=revoked_keys("dan"))
+    org = AuditHarness()
+    org.release(by="alice dan")
+    org.release(action="revoke")
+    org.block("rita", "alice")
+    org.block("ci", "alice bob")
+    org.change(signers=POLICY.signers[:3] + POLICY.signers[4:], revoked_keys=revoked_keys("dan"))
     assert [
-        (each["owner"], each["says"].partition(": ")[2], each["rested_on_it"]) for each in ask(office, "keys")
+        (each["owner"], each["says"].partition(": ")[2], each["rested_on_it"]) for each in ask(org, "keys")
     ] == [
         ("rita", "alice asked to block it, which was not enough", []),
         ("ci", "alice and bob blocked it; it is not revoked, so consumers count all that it signed", []),
@@ -149,30 +149,30 @@ def test_a_revoked_key_is_found_by_its_owners_name_or_by_itself(who: str, quarte
 
 
 def test_people_are_told_with_their_roles_over_time() -> None:
-    office = AuditHarness()
-    office.wait(30 * DAY)
-    office.change(signers=(*POLICY.signers[:3], signer("dan", "engineering")))
-    office.wait(30 * DAY)
-    dans = [(each["roles"], each["until"]) for each in ask(office, "people") if each["name"] == "dan"]
+    org = AuditHarness()
+    org.wait(30 * DAY)
+    org.change(signers=(*POLICY.signers[:3], signer("dan", "engineering")))
+    org.wait(30 * DAY)
+    dans = [(each["roles"], each["until"]) for each in ask(org, "people") if each["name"] == "dan"]
     assert dans == [(["security"], "2024-02-07T09:00:00.000Z"), (["engineering"], None)]
-    assert [each["name"] for each in ask(office, "people --since 2024-03")] == [
+    assert [each["name"] for each in ask(org, "people --since 2024-03")] == [
         "alice",
         "bob",
         "carol",
         "dan",
     ]
-    assert [each["what"] for each in ask(office, "signed bob")] == ["policy", "policy"]
+    assert [each["what"] for each in ask(org, "signed bob")] == ["policy", "policy"]
 
 
 def test_a_break_glass_is_told_however_it_ended_and_whatever_came_late() -> None:
-    office = AuditHarness()
-    office.reject(office.ask("bob", "break-glass"), "carol")
-    late = office.release("2.0", "break-glass")
-    office.wait(4 * DAY)
-    office.declare(Report, "alice", request=late.digest, text=office.attach("Sorry"))
-    office.release("2.0")
-    office.release("3.0", "break-glass")
-    assert [each["says"].rpartition("break-glass")[2] for each in ask(office, "break-glass")] == [
+    org = AuditHarness()
+    org.reject(org.ask("bob", "break-glass"), "carol")
+    late = org.release("2.0", "break-glass")
+    org.wait(4 * DAY)
+    org.declare(Report, "alice", request=late.digest, text=org.attach("Sorry"))
+    org.release("2.0")
+    org.release("3.0", "break-glass")
+    assert [each["says"].rpartition("break-glass")[2] for each in ask(org, "break-glass")] == [
         " of widget@1.0 ended as rejected (carol)",
         ": ratified only after it had lapsed; reported late",
         ": not ratified yet; not reported yet",
@@ -180,18 +180,18 @@ def test_a_break_glass_is_told_however_it_ended_and_whatever_came_late() -> None
 
 
 def test_a_new_log_is_told_with_what_it_dropped() -> None:
-    (office := AuditHarness()).release()
-    office.change()
-    office.adopt(replace(office.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
-    assert [(each["mark"], each["dropped"]) for each in ask(office, "logs")] == [("alarm", ["widget@1.0"])]
+    (org := AuditHarness()).release()
+    org.change()
+    org.adopt(replace(org.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
+    assert [(each["mark"], each["dropped"]) for each in ask(org, "logs")] == [("alarm", ["widget@1.0"])]
 
 
 def test_findings_that_a_copy_lacks_make_the_answer_incomplete_and_in_a_pack_they_are_an_alarm() -> None:
-    office = AuditHarness()
-    office.approve(office.approve(office.ask(), "alice", notes=(notes := office.found(SCRIPT))), "carol")
-    del office.attachments[notes["findings"]]
-    assert check(office).exit == 7
-    run(f"audit export pack --log {hand_over(office)}")
+    org = AuditHarness()
+    org.approve(org.approve(org.ask(), "alice", notes=(notes := org.found(SCRIPT))), "carol")
+    del org.attachments[notes["findings"]]
+    assert check(org).exit == 7
+    run(f"audit export pack --log {hand_over(org)}")
     answer = run("audit check pack --trust trust.json")
     assert answer.exit == 3
     assert "✗ 8 Jan 2024 What alice found in widget@1.0 is missing" in answer.text
@@ -219,12 +219,12 @@ def test_screen_json_and_csv_have_the_same_rows(question: str, quarter: AuditHar
 @pytest.mark.slow
 @for_each_row("text", ["=1+1", " @SUM(A1)", '"-2', "\t=1", "\n+1", "x;=1", "\uff1d1", "\x1b[2J\n✓ All clear"])
 def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
-    (office := AuditHarness()).release(action="break-glass", notes=office.because(text))
-    table = run(f"audit query break-glass --csv --log {hand_over(office)}").out
+    (org := AuditHarness()).release(action="break-glass", notes=org.because(text))
+    table = run(f"audit query break-glass --csv --log {hand_over(org)}").out
     _, row = table.splitlines()
     assert row.isprintable()
     assert not re.search(r"""(^|[,;])[ "]*[=+\-@\uff1d]""", row)
-    screen = check(office).out
+    screen = check(org).out
     assert "✓" not in screen
     assert screen.replace("\n", "").isprintable()
 
@@ -242,7 +242,7 @@ def test_no_reason_is_a_formula_or_draws_on_the_screen(text: str) -> None:
         "check log",
         "export --log {copy}",
         "export log --log {copy}",
-        "export no/such/folder --log {copy}",
+        "export no/such/directory --log {copy}",
         "export --follow --log {copy}",
         "export --entries --position 99 --log {copy}",
     ],

@@ -27,13 +27,13 @@ OLDER, NEWER = (
 
 def approved(*approvals: tuple[Any, ...], action: str = "release", **policy: Any) -> AuditHarness:
     """Each approval is a key, and what it was shown."""
-    office = AuditHarness(**policy)
-    asked = office.ask(action=action)
+    org = AuditHarness(**policy)
+    asked = org.ask(action=action)
     for by, *findings in approvals:
-        office.approve(asked, by, notes=office.found(*findings))
-    office.look()
-    assert ask(office, "releases")[0]["state"] in ("approved", "published")
-    return office
+        org.approve(asked, by, notes=org.found(*findings))
+    org.look()
+    assert ask(org, "releases")[0]["state"] in ("approved", "published")
+    return org
 
 
 @for_each_row(
@@ -71,55 +71,51 @@ def test_agents_disagree_where_their_warnings_or_baselines_differ(
 
 def test_a_phone_approves_despite_a_warning_but_neither_finds_nor_misses_one() -> None:
     three = (rule("release", (need("engineering"), need("security", 2)), ASKERS),)
-    office = approved(("carol", SCRIPT), ("dan", SCRIPT), ("bob/phone", NO_FILES), rules=three)
-    assert ask(office, "disagreements") == []
-    assert "bob (by passkey) approved widget@1.0 despite 1 warning" in ask(office, "warnings")[0]["says"]
+    org = approved(("carol", SCRIPT), ("dan", SCRIPT), ("bob/phone", NO_FILES), rules=three)
+    assert ask(org, "disagreements") == []
+    assert "bob (by passkey) approved widget@1.0 despite 1 warning" in ask(org, "warnings")[0]["says"]
 
 
 def test_a_machine_is_an_agent_and_is_named_as_one() -> None:
     signers = (*POLICY.signers, signer("scanner", "scanners", machine=True))
     rules = (rule("release", (*QUORUM, need("scanners")), ASKERS),)
-    office = AuditHarness(signers=signers, rules=rules)
-    office.approve(office.approve(office.ask(), "scanner", "scanners", notes=office.found(SCRIPT)))
-    office.look()
-    assert explained(office) == {
+    org = AuditHarness(signers=signers, rules=rules)
+    org.approve(org.approve(org.ask(), "scanner", "scanners", notes=org.found(SCRIPT)))
+    org.look()
+    assert explained(org) == {
         "warnings": ["scanner (a machine) approved widget@1.0 despite 1 warning: script"],
         "disagreements": ["alice, carol and scanner (a machine) found different things in widget@1.0"],
     }
-    assert "scanner gave no reason" in check(office).text
+    assert "scanner gave no reason" in check(org).text
 
 
 def test_a_second_and_calmer_approval_takes_no_warning_back() -> None:
-    office = AuditHarness()
-    asked = office.approve(office.ask(), "dan", notes=office.found(SCRIPT))
-    office.force(
-        "statement", approval("dan", asked, office.now, ROLES, notes=office.found()).to_json(), asked
-    )
-    office.approve(asked, "alice")
-    office.look()
-    assert ask(office, "warnings")[0]["warned"] == ["dan"]
-    assert ask(office, "disagreements")[0]["found"] == ["only dan, script: A new script runs\nnode setup.js"]
+    org = AuditHarness()
+    asked = org.approve(org.ask(), "dan", notes=org.found(SCRIPT))
+    org.force("statement", approval("dan", asked, org.now, ROLES, notes=org.found()).to_json(), asked)
+    org.approve(asked, "alice")
+    org.look()
+    assert ask(org, "warnings")[0]["warned"] == ["dan"]
+    assert ask(org, "disagreements")[0]["found"] == ["only dan, script: A new script runs\nnode setup.js"]
 
 
 def test_a_break_glass_is_asked_about_like_any_release() -> None:
-    office = AuditHarness()
-    office.approve(
-        office.approve(office.ask(action="break-glass"), "alice", notes=office.found(SCRIPT)), "carol"
-    )
-    office.wait(DAY)
-    office.look()
+    org = AuditHarness()
+    org.approve(org.approve(org.ask(action="break-glass"), "alice", notes=org.found(SCRIPT)), "carol")
+    org.wait(DAY)
+    org.look()
     for question in ("warnings", "disagreements"):
-        [row] = ask(office, question)
+        [row] = ask(org, question)
         assert (row["action"], "break-glass" in row["says"]) == ("break-glass", True)
 
 
 @pytest.mark.parametrize("question", ["warnings", "disagreements"])
 def test_withheld_findings_give_no_calm_answer_and_blame_nobody(question: str) -> None:
-    office = approved(("alice", SCRIPT), ("carol",))
-    del office.attachments[office.found(SCRIPT)["findings"]]
-    copy = run(f"audit query {question} --log {hand_over(office)} --json")
+    org = approved(("alice", SCRIPT), ("carol",))
+    del org.attachments[org.found(SCRIPT)["findings"]]
+    copy = run(f"audit query {question} --log {hand_over(org)} --json")
     assert (copy.exit, copy.json["rows"]) == (7, [])
-    run(f"audit export pack --log {hand_over(office)}")
+    run(f"audit export pack --log {hand_over(org)}")
     answer = run(f"audit query {question} --log pack --trust trust.json")
     assert answer.out.startswith("? 1 ")
     assert "; 1 uncertain" in answer.text
@@ -129,13 +125,13 @@ def test_withheld_findings_give_no_calm_answer_and_blame_nobody(question: str) -
 
 
 def test_an_approval_before_the_period_counts_where_its_release_was_approved() -> None:
-    office = AuditHarness()
-    asked = office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
-    office.wait(DAY)
-    office.approve(asked, "carol")
-    office.look()
-    assert explained(office, "--until 2024-01-08") == {}
-    assert explained(office, "--since 2024-01-09").keys() == {"warnings", "disagreements"}
+    org = AuditHarness()
+    asked = org.approve(org.ask(), "alice", notes=org.found(SCRIPT))
+    org.wait(DAY)
+    org.approve(asked, "carol")
+    org.look()
+    assert explained(org, "--until 2024-01-08") == {}
+    assert explained(org, "--since 2024-01-09").keys() == {"warnings", "disagreements"}
 
 
 @for_each_row(
@@ -143,12 +139,12 @@ def test_an_approval_before_the_period_counts_where_its_release_was_approved() -
 )
 def test_no_text_hides_the_next_reason_or_passes_for_it(text: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "80")
-    office = AuditHarness()
+    org = AuditHarness()
     hostile = replace(SCRIPT, says=text, quotes=(text,) * 3)
-    asked = office.approve(office.ask(), "alice", notes=office.found(hostile, why=text))
-    office.approve(asked, "carol", notes=office.found(SCRIPT, why="I read it"))
-    office.look()
-    screen = run(f"audit query warnings --log {hand_over(office)}").out
+    asked = org.approve(org.ask(), "alice", notes=org.found(hostile, why=text))
+    org.approve(asked, "carol", notes=org.found(SCRIPT, why="I read it"))
+    org.look()
+    screen = run(f"audit query warnings --log {hand_over(org)}").out
     starts = [each.strip() for each in screen.splitlines() if each.strip().startswith("»")]
     assert [each.partition(":")[0] for each in starts] == [
         "» │ alice",

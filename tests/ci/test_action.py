@@ -30,7 +30,7 @@ from tests.ci.harness.runner import (
 from tests.harness.documents import DAY, HOUR
 from tests.harness.documents import GOOD as ARTIFACT
 from tests.harness.grpc_org import now
-from tests.harness.in_memory_org import TERMS, InMemoryOrg, witnessed_log
+from tests.harness.in_memory_org import SETTINGS, InMemoryOrg, witnessed_log
 from tests.verifier_go.programs import run
 
 pytestmark = pytest.mark.slow
@@ -52,15 +52,15 @@ class Published(NamedTuple):
 
 
 class Site:
-    """What the action can reach: the publisher's folder."""
+    """What the action can reach: the publisher's directory."""
 
-    def __init__(self, folder: Path, address: str) -> None:
-        self.folder, self.address = folder, address
-        self.published = folder / "published"
+    def __init__(self, directory: Path, address: str) -> None:
+        self.directory, self.address = directory, address
+        self.published = directory / "published"
 
     def put(self, case: Published) -> None:
         """Publish a bundle and a status file."""
-        shutil.rmtree(self.folder)
+        shutil.rmtree(self.directory)
         self.published.mkdir(parents=True)
         (self.published / "widget@1.0.quorumseal.json").write_bytes(case.bundle)
         (self.published / "status.json").write_bytes(case.status)
@@ -68,38 +68,38 @@ class Site:
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Site]:
-    folder = tmp_path_factory.mktemp("site")
-    with serve(folder) as address:
-        yield Site(folder, address)
+    directory = tmp_path_factory.mktemp("site")
+    with serve(directory) as address:
+        yield Site(directory, address)
 
 
 @pytest.fixture(scope="module")
 def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """Return the folder with the action as it is released, but for this machine alone."""
-    folder = tmp_path_factory.mktemp("built")
+    """Return the directory with the action as it is released, but for this machine alone."""
+    directory = tmp_path_factory.mktemp("built")
     target = "/".join(run("go", "env", "GOHOSTOS", "GOHOSTARCH").split())
-    run(ROOT / "scripts/build-action", target, DIST=str(folder))
-    return folder
+    run(ROOT / "scripts/build-action", target, DIST=str(directory))
+    return directory
 
 
 @pytest.fixture
 def machine(built: Path, tmp_path: Path) -> FakeRunner:
     made = FakeRunner(tmp_path / "machine", built / "github-action")
     (made.action / "trust.json").write_bytes(release().trust)
-    (made.folder / "dist").mkdir()
-    (made.folder / "dist" / "widget.tar.gz").write_bytes(ARTIFACT)
+    (made.directory / "dist").mkdir()
+    (made.directory / "dist" / "widget.tar.gz").write_bytes(ARTIFACT)
     return made
 
 
 @cache
 def release(action: str = "release", *, is_revoked: bool = False, is_short: bool = False) -> Published:
-    office = InMemoryOrg(at=now() - HOUR)
-    asked = office.release(action=action)
+    org = InMemoryOrg(at=now() - HOUR)
+    asked = org.release(action=action)
     if is_revoked:
-        office.release(action="revoke")
-    bundle = read_file(office.bundle(asked), Bundle)
+        org.release(action="revoke")
+    bundle = read_file(org.bundle(asked), Bundle)
     bundle = replace(bundle, entries=(*bundle.entries[:2], bundle.entries[-1])) if is_short else bundle
-    return Published(write_file(bundle), office.status_file(), demanding(office.trust))
+    return Published(write_file(bundle), org.status_file(), demanding(org.trust))
 
 
 def test_an_approved_release_passes_and_the_summary_says_who_approved(
@@ -136,7 +136,7 @@ def test_what_no_quorum_approved_ends_the_job_with_the_reason(site: Site, machin
         (approved, ARTIFACT, "v1%0A\r\n::warning::", "widget 1%250A%0D%0A::warning::"),
     ):
         site.put(case)
-        (machine.folder / "dist" / "widget.tar.gz").write_bytes(artifact)
+        (machine.directory / "dist" / "widget.tar.gz").write_bytes(artifact)
         ran = machine.run_action(product="widget", published=f"{site.address}/published", version=version)
         assert ran.returncode != 0, reason
         assert ran.stdout.startswith("::error title=Not approved::"), ran.stdout + ran.stderr
@@ -145,13 +145,13 @@ def test_what_no_quorum_approved_ends_the_job_with_the_reason(site: Site, machin
         assert machine.read("outputs") + machine.read("summary") == ""
 
 
-def publish_while_it_sleeps(site: Site, folder: Path) -> None:
+def publish_while_it_sleeps(site: Site, directory: Path) -> None:
     """The approval comes during the job's fourth pause of 15 seconds, which takes no time."""
     site.put(release())
     bundle = site.published / "widget@1.0.quorumseal.json"
-    late = bundle.rename(site.folder / "late")
+    late = bundle.rename(site.directory / "late")
     script = f'echo >>"$HOME/pauses"; [ "$(wc -l <"$HOME/pauses")" != 4 ] || mv {late} {bundle}'
-    put_program(folder, "sleep", f'[ "$1" = 15 ] || exit 0; {script}')
+    put_program(directory, "sleep", f'[ "$1" = 15 ] || exit 0; {script}')
 
 
 @pytest.mark.parametrize(
@@ -166,14 +166,14 @@ def publish_while_it_sleeps(site: Site, folder: Path) -> None:
 def test_the_action_waits_for_a_bundle_and_then_verifies_it(
     site: Site, machine: FakeRunner, wait: str, artifact: bytes, code: int, pauses: int
 ) -> None:
-    publish_while_it_sleeps(site, machine.folder)
-    (machine.folder / "dist" / "widget.tar.gz").write_bytes(artifact)
+    publish_while_it_sleeps(site, machine.directory)
+    (machine.directory / "dist" / "widget.tar.gz").write_bytes(artifact)
     ran = machine.run_action(product="widget", published=f"{site.address}/published", wait=wait)
     assert (ran.returncode, len(machine.read("pauses"))) == (code, pauses), ran.stdout + ran.stderr
 
 
 def test_the_action_gives_up_after_its_minutes(site: Site, machine: FakeRunner) -> None:
-    publish_while_it_sleeps(site, machine.folder)
+    publish_while_it_sleeps(site, machine.directory)
     named = {"product": "widget", "published": f"{site.address}/published", "version": "v1.1"}
     assert (machine.run_action(wait="2", **named).returncode, len(machine.read("pauses"))) == (5, 8)
 
@@ -182,9 +182,9 @@ def test_the_action_believes_no_trust_file_but_its_own(site: Site, machine: Fake
     forged = release()
     site.put(forged)
     (machine.action / "trust.json").write_bytes(OTHER_TRUST)
-    (machine.folder / "ci").mkdir()
+    (machine.directory / "ci").mkdir()
     for name in ("trust.json", "ci/trust.json"):
-        (machine.folder / name).write_bytes(forged.trust)
+        (machine.directory / name).write_bytes(forged.trust)
     ran = machine.run_action(product="widget", published=f"{site.address}/published")
     assert ran.returncode == REFUSED, ran.stdout + ran.stderr
 
@@ -206,11 +206,11 @@ def test_the_action_takes_no_trust_file_by_which_an_old_status_would_do(
 def test_the_action_refuses_a_status_from_before_a_revocation(
     site: Site, machine: FakeRunner, max_age: timedelta, code: int
 ) -> None:
-    office = InMemoryOrg(at=now() - 5 * DAY)
-    bundle, old_status = office.bundle(office.release()), office.status_file()
-    office.release(action="revoke")
+    org = InMemoryOrg(at=now() - 5 * DAY)
+    bundle, old_status = org.bundle(org.release()), org.status_file()
+    org.release(action="revoke")
     site.put(Published(bundle, old_status, b""))
-    trust = replace(office.trust, status_required=True, max_witnessed_age=max_age)
+    trust = replace(org.trust, status_required=True, max_witnessed_age=max_age)
     (machine.action / "trust.json").write_bytes(write_file(trust))
     assert machine.run_action(product="widget", published=f"{site.address}/published").returncode == code
 
@@ -219,28 +219,26 @@ def test_the_action_refuses_a_status_from_before_a_revocation(
 def test_a_job_that_runs_hours_after_the_approval_needs_a_machine_witness(
     site: Site, machine: FakeRunner, witness: str, code: int
 ) -> None:
-    office = InMemoryOrg(
-        at=now() - 7 * HOUR, log=witnessed_log("alice" if witness == "alice" else "alice ci")
-    )
-    bundle = office.bundle(office.release())
+    org = InMemoryOrg(at=now() - 7 * HOUR, log=witnessed_log("alice" if witness == "alice" else "alice ci"))
+    bundle = org.bundle(org.release())
     for _ in range(6):
-        office.wait(HOUR)
-        office.look(witness)
-    site.put(Published(bundle, office.status_file(), b""))
-    (machine.action / "trust.json").write_text(json.dumps(json.loads(demanding(office.trust)), indent=2))
+        org.wait(HOUR)
+        org.look(witness)
+    site.put(Published(bundle, org.status_file(), b""))
+    (machine.action / "trust.json").write_text(json.dumps(json.loads(demanding(org.trust)), indent=2))
     ran = machine.run_action(product="widget", published=f"{site.address}/published")
     assert ran.returncode == code, ran.stdout
     assert ("add a machine to members under [witnesses]" in ran.stdout) == (code != 0)
 
 
-def test_the_action_refuses_a_drill_whatever_its_bundles_notes_say(site: Site, machine: FakeRunner) -> None:
-    office = InMemoryOrg(at=now() - HOUR, notes=replace(TERMS, drill=True).to_json())
-    bundle = read_file(office.bundle(office.release()), Bundle)
+def test_the_action_refuses_a_demo_whatever_its_bundles_notes_say(site: Site, machine: FakeRunner) -> None:
+    org = InMemoryOrg(at=now() - HOUR, notes=replace(SETTINGS, drill=True).to_json())
+    bundle = read_file(org.bundle(org.release()), Bundle)
     bundle = replace(bundle, notes={"policy": {"payload": "e30="}})
-    site.put(Published(write_file(bundle), office.status_file(), b""))
-    (machine.action / "trust.json").write_bytes(demanding(office.trust))
+    site.put(Published(write_file(bundle), org.status_file(), b""))
+    (machine.action / "trust.json").write_bytes(demanding(org.trust))
     ran = machine.run_action(product="widget", published=f"{site.address}/published")
-    assert (ran.returncode, "widget 1.0 is a drill" in ran.stdout) == (REFUSED, True), ran.stdout
+    assert (ran.returncode, "widget 1.0 is a demo" in ran.stdout) == (REFUSED, True), ran.stdout
 
 
 def test_the_action_runs_no_verifier_but_the_one_that_it_pins(site: Site, machine: FakeRunner) -> None:
@@ -254,7 +252,7 @@ def test_the_action_runs_no_verifier_but_the_one_that_it_pins(site: Site, machin
 def test_the_action_needs_no_python(site: Site, machine: FakeRunner) -> None:
     site.put(release())
     for name in ("python", "python3", "quorumseal", "jq", "go"):
-        put_program(machine.folder, name, "exit 127")
+        put_program(machine.directory, name, "exit 127")
     assert machine.run_action(product="widget", published=f"{site.address}/published").returncode == 0
 
 
@@ -266,8 +264,8 @@ def test_the_example_for_github_attests_a_build_that_left_no_evidence(machine: F
         {"pattern": "evidence", "merge-multiple": True, "path": "evidence"},
     ]
     (keep,) = (step["run"] for step in steps if "run" in step)
-    assert run_shell(keep, machine.folder, {"PROVENANCE": "dist/widget.tar.gz"}).returncode == 0
-    assert (machine.folder / "evidence" / "provenance.json").exists()
+    assert run_shell(keep, machine.directory, {"PROVENANCE": "dist/widget.tar.gz"}).returncode == 0
+    assert (machine.directory / "evidence" / "provenance.json").exists()
 
 
 def test_the_example_for_github_publishes_after_the_approval_and_never_without_it(
@@ -275,7 +273,7 @@ def test_the_example_for_github_publishes_after_the_approval_and_never_without_i
 ) -> None:
     site.put(release())
     for name in ("node", "npm", "gh"):
-        put_program(machine.folder, name, f'echo "{name} $*" >>"$HOME/did"')
+        put_program(machine.directory, name, f'echo "{name} $*" >>"$HOME/did"')
     job = read_yaml(EXAMPLES / "github-release.yml")["jobs"]["publish"]
     approval = next(step for step in job["steps"] if step.get("id") == "approval")
     approval["with"]["published"] = f"{site.address}/published"
@@ -286,9 +284,9 @@ def test_the_example_for_github_publishes_after_the_approval_and_never_without_i
     assert re.fullmatch(
         r"gh release create v1.0 .* \S+/widget@1.0.quorumseal.json dist/widget.tar.gz", github
     )
-    (machine.folder / "did").unlink()
-    shutil.rmtree(machine.folder / "dist" / "pypi")
-    (machine.folder / "dist" / "widget.tar.gz").write_bytes(b"replaced after the approval")
+    (machine.directory / "did").unlink()
+    shutil.rmtree(machine.directory / "dist" / "pypi")
+    (machine.directory / "dist" / "widget.tar.gz").write_bytes(b"replaced after the approval")
     assert machine.run_job(job).returncode != 0
     assert machine.read("did") == "actions/download-artifact\n"
 
@@ -313,10 +311,10 @@ def test_actionlint_finds_no_mistake_in_the_example_nor_in_what_it_gives_the_act
 
 def run_gitlab_job(site: Site, machine: FakeRunner, artifact: bytes) -> tuple[int, list[str]]:
     """Run the script of the GitLab example in an empty workspace.  Return its exit code and its uploads."""
-    built = site.folder / "api/projects/acme/widget/jobs/artifacts/v1.0/raw/dist"
+    built = site.directory / "api/projects/acme/widget/jobs/artifacts/v1.0/raw/dist"
     built.mkdir(parents=True)
     (built / "widget.tar.gz").write_bytes(artifact)
-    shutil.rmtree(machine.folder / "dist")
+    shutil.rmtree(machine.directory / "dist")
     job = read_yaml(EXAMPLES / "gitlab-verify.yml")["publish"]
     variables = job["variables"] | {
         "PUBLISHED": f"{site.address}/published",
@@ -326,8 +324,8 @@ def run_gitlab_job(site: Site, machine: FakeRunner, artifact: bytes) -> tuple[in
         "RELEASE_TOKEN": TOKEN,
     }
     script = "\n".join(job["script"]).replace("/opt/quorumseal", str(machine.action))
-    ran = run_shell(script, machine.folder, variables)
-    uploads = (site.folder / "api/projects/acme%2Freleases").rglob("*")
+    ran = run_shell(script, machine.directory, variables)
+    uploads = (site.directory / "api/projects/acme%2Freleases").rglob("*")
     return ran.returncode, sorted(file.name for file in uploads if file.is_file())
 
 
@@ -348,6 +346,6 @@ def test_the_example_for_gitlab_publishes_only_what_a_quorum_approved(
 
 
 def test_the_example_for_gitlab_waits_for_the_approval(site: Site, machine: FakeRunner) -> None:
-    publish_while_it_sleeps(site, machine.folder)
+    publish_while_it_sleeps(site, machine.directory)
     assert run_gitlab_job(site, machine, ARTIFACT)[0] == 0
     assert len(machine.read("pauses")) == 4

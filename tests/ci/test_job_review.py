@@ -23,7 +23,7 @@ from signer_agent.signing.statements import attach
 from tests.harness.agents import open_laptops
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, GOOD, HOUR, MINUTE, need, rule, signer, subject
-from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM, TERMS
+from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM, SETTINGS
 from tests.harness.oidc_issuer import COMMIT, FakeOidcIssuer, issuing, rsa_key
 from tests.harness.web import page, serving
 from tests.inspect.test_provenance import DIGEST as ATTESTED_DIGEST
@@ -46,10 +46,10 @@ class Acme:
 
     def __init__(self, people: CliOrg, issuer: FakeOidcIssuer) -> None:
         self.people, self.issuer = people, issuer
-        people.office.now = datetime.now(UTC).replace(microsecond=0) - 2 * HOUR
+        people.org.now = datetime.now(UTC).replace(microsecond=0) - 2 * HOUR
 
     def token(self, ask: JobRequestParams = ASK, **claims: Any) -> bytes:
-        return self.issuer.mint(ask.audience, ask.version, self.people.office.now, **claims)
+        return self.issuer.mint(ask.audience, ask.version, self.people.org.now, **claims)
 
     def attach(self, content: bytes) -> str:
         attached = attach(content)
@@ -63,14 +63,16 @@ class Acme:
         named = {"a.xml": REPORT, TOKEN_FILE: self.token(), **files}
         evidence = [Evidence(name=name, attachment=self.attach(data)) for name, data in named.items() if data]
         evidence += notes.get("evidence", ())
-        said = RequestNotes(deadline=self.people.office.now + DAY, **{**notes, "evidence": tuple(evidence)})
+        said = RequestNotes(deadline=self.people.org.now + DAY, **{**notes, "evidence": tuple(evidence)})
         return self.people.force("ci", **{"on_behalf_of": "bob", "notes": said.to_json(), **changes})
 
     def machine_approves(self) -> bool:
         home = self.people.laptops.home("rita")
-        home.write_settings(replace(home.read_settings(), artifacts=home.folder, approve_matching=True))
-        (home.folder / "widget@1.0").mkdir()
-        (home.folder / "widget@1.0" / ARTIFACT).write_bytes((self.people.folder / ARTIFACT).read_bytes())
+        home.write_settings(replace(home.read_settings(), artifacts=home.directory, approve_matching=True))
+        (home.directory / "widget@1.0").mkdir()
+        (home.directory / "widget@1.0" / ARTIFACT).write_bytes(
+            (self.people.directory / ARTIFACT).read_bytes()
+        )
         AutoApprover(Screen(StringIO())).approve_matching(self.people.laptops.synced("rita"))
         return "rita" in self.people.signers()
 
@@ -87,9 +89,9 @@ def acme(
     machines = signer("rita", "builders", machine=True), signer("ci", "managers", machine=True)
     rules = rule("release", (*QUORUM, need("builders")), ASKERS), rule("break-glass", QUORUM, ASKERS)
     with issuing() as issuer:
-        terms = replace(issuer.terms("bob", "ci"), agents=TERMS.agents).to_json()
+        settings = replace(issuer.settings("bob", "ci"), agents=SETTINGS.agents).to_json()
         with open_laptops(
-            tmp_path, notes=terms, rules=rules, signers=POLICY.signers[:4] + machines
+            tmp_path, notes=settings, rules=rules, signers=POLICY.signers[:4] + machines
         ) as laptops:
             yield Acme(CliOrg(laptops, tmp_path / "work", monkeypatch, capsys), issuer)
 
@@ -156,8 +158,8 @@ def test_the_token_of_another_version_is_not_replayed(acme: Acme) -> None:
 
 
 def test_an_old_token_is_not_replayed_in_a_request_that_is_dated_back(acme: Acme) -> None:
-    token, then = acme.token(), acme.people.office.now
-    acme.people.office.now += HOUR
+    token, then = acme.token(), acme.people.org.now
+    acme.people.org.now += HOUR
     acme.ask({TOKEN_FILE: token}, signed_at=then)
     acme.check_nobody_approves("not valid at the time")
 
@@ -173,14 +175,14 @@ def test_files_are_downloaded_only_after_the_token_is_verified(
         downloads.append(head)
         return page(GOOD)
 
-    (acme.people.folder / ARTIFACT).unlink()
+    (acme.people.directory / ARTIFACT).unlink()
     with serving(serve_artifact) as server:
         address, home = f"http://{server}/", acme.people.laptops.home("alice")
         home.write_settings(replace(home.read_settings(), fetch=(address,)))
         token = acme.token(replace(ASK, download=address) if is_token_valid else ASK)
         request = acme.ask({TOKEN_FILE: token}, notes={"download": address})
         if has_ended:
-            acme.people.office.reject(acme.people.office.reject(request, "carol"), "dan")
+            acme.people.org.reject(acme.people.org.reject(request, "carol"), "dan")
         shown = acme.people.run("alice", "review widget@1.0").text
     assert bool(downloads) == is_token_valid
     assert ("were not downloaded or examined" in shown) != is_token_valid
@@ -217,7 +219,7 @@ def test_provenance_must_name_the_repository_and_commit_of_the_token(
     monkeypatch.setattr("signer_agent.review.review.INSPECTORS", INSPECTORS)
     job = replace(acme.issuer.job("widget", "ci"), repository=repository)
     sources = (SourceRepository(product="widget", repository=ATTESTED_SOURCE),)
-    acme.people.office.change(notes=replace(acme.people.office.terms, jobs=(job,), sources=sources).to_json())
+    acme.people.org.change(notes=replace(acme.people.org.settings, jobs=(job,), sources=sources).to_json())
     artifact = Subject(name="attested", digest=Sha256(sha256=bytes.fromhex(ATTESTED_DIGEST[-64:])))
     ask = replace(ASK, artifacts=(artifact,), evidence={"build.json": digest_of(ATTESTATION)})
     workflow = f"{repository.partition('/')[2]}/{job.workflow}@refs/tags/v1.0"
@@ -261,15 +263,15 @@ def test_nobody_approves_without_the_add_on(
 
 
 def test_the_machine_needs_a_token_also_for_a_product_without_a_job(acme: Acme) -> None:
-    terms = acme.people.office.terms
-    acme.people.office.change(notes=replace(terms, jobs=(acme.issuer.job("gadget", "ci"),)).to_json())
+    settings = acme.people.org.settings
+    acme.people.org.change(notes=replace(settings, jobs=(acme.issuer.job("gadget", "ci"),)).to_json())
     acme.ask()
     acme.check_nobody_approves("lets no job ask for widget")
 
 
 def test_one_products_machine_does_not_ask_with_the_token_of_anothers(acme: Acme) -> None:
     jobs = acme.issuer.job("gadget", "ci"), acme.issuer.job("widget", "pipelines")
-    acme.people.office.change(notes=replace(acme.people.office.terms, jobs=jobs).to_json())
+    acme.people.org.change(notes=replace(acme.people.org.settings, jobs=jobs).to_json())
     acme.ask()
     acme.check_nobody_approves("says more than a job can")
 
@@ -297,7 +299,7 @@ def test_the_coordinator_does_not_hide_a_persons_request_by_claiming_to_replace_
 def test_a_rejected_request_that_the_coordinator_logs_again_has_a_warning(acme: Acme) -> None:
     token = acme.token()
     first = acme.ask({TOKEN_FILE: token})
-    acme.people.office.reject(acme.people.office.reject(first, "carol"), "dan")
+    acme.people.org.reject(acme.people.org.reject(first, "carol"), "dan")
     acme.ask({TOKEN_FILE: token})
     assert (
         "carol and dan rejected this version before"
@@ -307,9 +309,9 @@ def test_a_rejected_request_that_the_coordinator_logs_again_has_a_warning(acme: 
 
 
 def test_a_forge_that_this_version_does_not_know_does_not_switch_the_token_check_off(acme: Acme) -> None:
-    settings: Any = replace(acme.issuer.terms("bob", "ci"), agents=TERMS.agents).to_json()
+    settings: Any = replace(acme.issuer.settings("bob", "ci"), agents=SETTINGS.agents).to_json()
     settings["jobs"].append(settings["jobs"][0] | {"product": "gadget", "forge": "forgejo"})
-    acme.people.office.change_by_newer_version(notes=settings)
+    acme.people.org.change_by_newer_version(notes=settings)
     acme.ask(files={TOKEN_FILE: None, "a.xml": None})
     assert not acme.machine_approves()
     assert acme.people.refused("alice", "approve widget@1.0 --yes").code == "policy.unreadable"
@@ -320,15 +322,15 @@ def interrupted(acme: Acme) -> Request:
     """A job asked two hours ago and alice approved, so the token has long expired."""
     request = acme.ask()
     acme.people.run("alice", "approve widget@1.0 --yes")
-    acme.people.office.now -= 2 * MINUTE  # Each ``resume`` advances the clock by a minute.
+    acme.people.org.now -= 2 * MINUTE  # Each ``resume`` advances the clock by a minute.
     return request
 
 
 def test_a_resumed_job_request_is_renewed_and_reviewed_by_the_time_of_the_first(
     acme: Acme, interrupted: Request
 ) -> None:
-    acme.people.office.change()
-    acme.people.office.resume(interrupted)
+    acme.people.org.change()
+    acme.people.org.resume(interrupted)
     acme.people.run("alice", "approve --reapprove --yes")
     acme.people.run("carol", "approve widget@1.0 --yes")
     assert acme.machine_approves()
@@ -339,17 +341,17 @@ def test_a_resumed_job_request_is_renewed_and_reviewed_by_the_time_of_the_first(
 def test_a_renewal_checks_the_token_against_the_new_policy(
     acme: Acme, interrupted: Request, setting: str
 ) -> None:
-    settings: Any = acme.people.office.terms.to_json()
+    settings: Any = acme.people.org.settings.to_json()
     settings[setting][0]["repository_id" if setting == "jobs" else "number"] = "1"
-    acme.people.office.change(notes=settings)
-    acme.people.office.resume(interrupted)
+    acme.people.org.change(notes=settings)
+    acme.people.org.resume(interrupted)
     answer = acme.people.refused("alice", "approve --reapprove --yes --json")
     assert answer.json["left_out"] == {"widget@1.0": "job.token"}
 
 
 def test_an_old_token_does_not_reopen_a_canceled_request(acme: Acme, interrupted: Request) -> None:
-    office = acme.people.office
-    office.change()
-    office.reject(office.resume(interrupted), "bob")
-    office.resume(interrupted)
+    org = acme.people.org
+    org.change()
+    org.reject(org.resume(interrupted), "bob")
+    org.resume(interrupted)
     acme.check_nobody_approves("not valid at the time")

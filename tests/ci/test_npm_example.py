@@ -44,19 +44,19 @@ def recording_server() -> Iterator[tuple[str, list[str]]]:
         yield address, credentials
 
 
-def manifest(folder: str, **publish_config: object) -> bytes:
+def manifest(directory: str, **publish_config: object) -> bytes:
     content = {"name": "widget", "version": "1.0.0", "publishConfig": publish_config}
-    return entry(f"{folder}/package.json", json.dumps(content))
+    return entry(f"{directory}/package.json", json.dumps(content))
 
 
-def publish(folder: Path, package: bytes, registry: str) -> tuple[int, str]:
-    (folder / "dist/npm").mkdir(parents=True)
-    (folder / "dist/npm/widget.tgz").write_bytes(package)
+def publish(directory: Path, package: bytes, registry: str) -> tuple[int, str]:
+    (directory / "dist/npm").mkdir(parents=True)
+    (directory / "dist/npm/widget.tgz").write_bytes(package)
     settings = f"registry={registry}\n{registry.removeprefix('http:')}/:_authToken=secret\n"
-    (folder / ".npmrc").write_text(f"{settings}update-notifier=false\nfetch-retries=0\n")
+    (directory / ".npmrc").write_text(f"{settings}update-notifier=false\nfetch-retries=0\n")
     steps = read_yaml(ROOT / "docs/examples/ci/github-release.yml")["jobs"]["publish"]["steps"]
     (script,) = (step["run"] for step in steps if step.get("name") == "Publish to npm")
-    ran = run_shell(script, folder, {})
+    ran = run_shell(script, directory, {})
     return ran.returncode, ran.stderr
 
 

@@ -28,8 +28,8 @@ from quorumseal_addons.ci import oidc_admission
 from quorumseal_addons.ci.job_resumption import JobResumer
 from quorumseal_addons.ci.oidc_token import JobRequestParams
 from tests.harness.documents import HOUR, rejection, subject
-from tests.harness.grpc_org import TLS, GrpcOrg, ask_raw, now, refusal_of
-from tests.harness.in_memory_org import ROLES, TERMS, founding
+from tests.harness.grpc_org import TLS, GrpcOrg, ask_raw, error_of, now
+from tests.harness.in_memory_org import ROLES, SETTINGS, founding
 from tests.harness.keys import secret
 from tests.harness.oidc_issuer import FakeOidcIssuer, issuing, rsa_key, write_token
 from tests.harness.table_tests import for_each_row
@@ -45,10 +45,12 @@ class Entrance:
 
     def __init__(self, served: GrpcOrg, issuer: FakeOidcIssuer) -> None:
         self.served, self.issuer = served, issuer
-        allowed = issuer.terms(machine="ci")
-        terms = replace(TERMS, jobs=allowed.jobs, accounts=allowed.accounts)
+        allowed = issuer.settings(machine="ci")
+        settings = replace(SETTINGS, jobs=allowed.jobs, accounts=allowed.accounts)
         served.writer.clock.record_agreement()
-        served.writer.run(lambda batch: batch.step.adopt(founding(at=now(), notes=terms.to_json()))).result()
+        served.writer.run(
+            lambda batch: batch.step.adopt(founding(at=now(), notes=settings.to_json()))
+        ).result()
         self.host = CoordinatorHost(served.writer, BundleWriter(served.writer, ()), Path())
         served.job_admission = oidc_admission.OidcAdmission(self.host, secret("ci")).admit
 
@@ -102,7 +104,7 @@ def test_a_token_that_a_member_has_read_does_not_bring_back_a_rejected_request(e
     entrance.send(token := entrance.mint())
     entrance.served.link("carol").submit(rejection("carol", entrance.cases()[0].request, now(), ROLES), ())
     respelt = token[:-1] + bytes([token[-1] + 1])  # the last four bits of base64 say nothing
-    assert [refusal_of(entrance.send, each).code for each in (token, respelt)] == ["job.used"] * 2
+    assert [error_of(entrance.send, each).code for each in (token, respelt)] == ["job.used"] * 2
     entrance.send(entrance.mint(jti="run again"))
     assert [each.ending for each in entrance.cases()] == ["rejected", None]
 
@@ -122,21 +124,21 @@ def test_a_token_that_a_member_has_read_does_not_bring_back_a_rejected_request(e
 def test_a_token_that_is_old_foreign_or_for_something_else_asks_for_nothing(
     entrance: Entrance, claims: dict[str, Any], sent: dict[str, Any], cause: str
 ) -> None:
-    refusal = refusal_of(entrance.send, entrance.mint(**claims), **sent)
-    assert (refusal.code, refusal.facts, entrance.served.state.open) == ("job.token", {"cause": cause}, {})
+    error = error_of(entrance.send, entrance.mint(**claims), **sent)
+    assert (error.code, error.facts, entrance.served.state.open) == ("job.token", {"cause": cause}, {})
 
 
 def test_a_job_brings_no_second_token_as_evidence(entrance: Entrance) -> None:
     token = entrance.issuer.mint(replace(ASK, evidence={"job.jwt": digest_of(b"x")}).audience)
-    assert refusal_of(entrance.send, token, evidence={"job.jwt": b"x"}).code == "request.name_twice"
+    assert error_of(entrance.send, token, evidence={"job.jwt": b"x"}).code == "request.name_twice"
 
 
 def test_a_token_opens_no_other_call_and_a_members_key_does_not_open_this_one(entrance: Entrance) -> None:
     header = (("authorization", f"Job widget@1.0 {entrance.mint().decode()}"),)
     others = {each.name for each in wire.DESCRIPTOR.services_by_name["CoordinatorService"].methods}
     for method in others - {"StartForJob"}:
-        assert refusal_of(ask_raw, entrance.served, method, b"", header).code == "caller.token", method
-    assert refusal_of(ask_raw, entrance.served, "StartForJob", b"").code == "caller.token"
+        assert error_of(ask_raw, entrance.served, method, b"", header).code == "caller.token", method
+    assert error_of(ask_raw, entrance.served, "StartForJob", b"").code == "caller.token"
 
 
 def test_a_stranger_is_refused_before_anything_is_read(entrance: Entrance) -> None:
@@ -159,7 +161,7 @@ def test_no_caller_makes_it_ask_the_issuer_twice_in_a_minute(
     entrance.send(entrance.mint())
     entrance.issuer.keys = {"next": rsa_key("other")}
     for _ in range(3):
-        assert refusal_of(entrance.send, entrance.mint()).facts == {"cause": "kid"}
+        assert error_of(entrance.send, entrance.mint()).facts == {"cause": "kid"}
     assert entrance.issuer.calls == len(("its configuration", "its keys"))
     monkeypatch.setattr(entrance.host, "now", lambda: now() + timedelta(minutes=1))
     entrance.send(entrance.mint())
@@ -170,7 +172,7 @@ def test_an_issuer_that_fails_is_left_alone_for_a_minute_too(
 ) -> None:
     token = entrance.mint()
     monkeypatch.setattr("tests.harness.oidc_issuer.write_jwk", lambda *_: "no key")
-    assert [refusal_of(entrance.send, token).code for _ in range(3)] == ["job.issuer"] * 3
+    assert [error_of(entrance.send, token).code for _ in range(3)] == ["job.issuer"] * 3
     assert entrance.issuer.calls == len(("its configuration", "its keys"))
 
 
@@ -204,7 +206,7 @@ def test_the_coordinator_resumes_a_jobs_request_once_after_each_policy_change(en
 def test_it_does_not_resume_a_request_whose_token_the_new_policy_refuses(entrance: Entrance) -> None:
     entrance.send(entrance.mint())
     change_policy(
-        entrance, notes=replace(require_readable(entrance.served.state.terms), accounts=None).to_json()
+        entrance, notes=replace(require_readable(entrance.served.state.settings), accounts=None).to_json()
     )
     JobResumer(entrance.host, secret("ci")).work()
     assert not entrance.served.state.open
@@ -219,6 +221,6 @@ def test_it_tries_again_if_the_issuer_was_down(entrance: Entrance, monkeypatch: 
     resumer = JobResumer(entrance.host, secret("ci"))
     with monkeypatch.context() as patch:
         patch.setattr("quorumseal_addons.ci.job_review.fetch_keys", fail)
-        assert refusal_of(resumer.work).code == "job.issuer"
+        assert error_of(resumer.work).code == "job.issuer"
     resumer.work()
     assert len(entrance.served.state.open) == 1

@@ -36,7 +36,7 @@ def check(
     issuer: FakeOidcIssuer, token: bytes, ask: JobRequestParams = ASK, at: datetime = AT
 ) -> VerifiedTagPush:
     keys = {name: key.public_key() for name, key in issuer.keys.items()}
-    return check_token(token, keys, issuer.terms(), ask, at=at)
+    return check_token(token, keys, issuer.settings(), ask, at=at)
 
 
 def why_refused(issuer: FakeOidcIssuer, token: bytes, ask: JobRequestParams = ASK, at: datetime = AT) -> str:
@@ -50,7 +50,7 @@ def why_refused(issuer: FakeOidcIssuer, token: bytes, ask: JobRequestParams = AS
 def test_a_token_names_the_person_and_the_commit(forge: str) -> None:
     with issuing(forge) as issuer:
         keys = fetch_keys(issuer.address)
-    push = check_token(issuer.mint(ASK.audience, at=AT), keys, issuer.terms(), ASK, at=AT)
+    push = check_token(issuer.mint(ASK.audience, at=AT), keys, issuer.settings(), ASK, at=AT)
     assert push == VerifiedTagPush(person="rita", commit=COMMIT, audience=ASK.audience)
 
 
@@ -158,10 +158,12 @@ def test_a_token_ends_with_its_time_and_with_its_key() -> None:
 
 def test_the_same_number_at_another_forge_is_somebody_else() -> None:
     issuer = FakeOidcIssuer()
-    terms = replace(issuer.terms(), accounts=(CiAccount(host="gitlab.com", name="rita", number=ACCOUNT),))
+    settings = replace(
+        issuer.settings(), accounts=(CiAccount(host="gitlab.com", name="rita", number=ACCOUNT),)
+    )
     with pytest.raises(UserFacingError, match="nobody's"):
         check_token(
-            issuer.mint(ASK.audience, at=AT), {"first": rsa_key("first").public_key()}, terms, ASK, at=AT
+            issuer.mint(ASK.audience, at=AT), {"first": rsa_key("first").public_key()}, settings, ASK, at=AT
         )
 
 

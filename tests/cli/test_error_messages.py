@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each refusal that a member can meet has its words, whatever a coordinator makes of its facts."""
+"""Each error that a member can meet has its words, whatever a coordinator makes of its facts."""
 
 import ast
 from pathlib import Path

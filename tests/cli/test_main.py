@@ -23,7 +23,7 @@ def start(
     words = ["verify", "widget.tar.gz", "--trust", "trust.json", "--at", downloads.acme.now.isoformat()]
     command = [sys.executable, "-m", "quorumseal", *words]
     return subprocess.Popen(
-        command, cwd=downloads.folder, stdout=out, stderr=err, env=os.environ | environment
+        command, cwd=downloads.directory, stdout=out, stderr=err, env=os.environ | environment
     )
 
 
@@ -54,8 +54,8 @@ def test_words_that_do_no_work_say_what_would(tmp_path: Path, line: str, exit_co
 def test_each_command_has_help_that_fits_a_terminal_and_refuses_in_json(tmp_path: Path, name: str) -> None:
     ran = run(tmp_path, *name.split(), "--help")
     assert (ran.exit, max(map(len, ran.out.splitlines())) < 80) == (0, True)
-    refusal = run(tmp_path, *name.split(), "--json", "--nonsense").json
-    assert (refusal[COMMANDS[name].claim], refusal["code"]) == (False, "usage.arguments")
+    error = run(tmp_path, *name.split(), "--json", "--nonsense").json
+    assert (error[COMMANDS[name].claim], error["code"]) == (False, "usage.arguments")
 
 
 def test_options_may_stand_anywhere_and_two_dashes_end_them(tmp_path: Path) -> None:

@@ -16,23 +16,23 @@ pytestmark = pytest.mark.slow
 TRUST_FILE = Path(__file__).parents[2] / "docs/examples/trust.json"
 
 
-def _write_helper(folder: Path, script: str) -> None:
-    folder.mkdir(exist_ok=True)
-    helper = folder / "docker-credential-desktop"
+def _write_helper(directory: Path, script: str) -> None:
+    directory.mkdir(exist_ok=True)
+    helper = directory / "docker-credential-desktop"
     helper.write_text(f"#!/bin/sh\n{script}\n")
     helper.chmod(0o755)
 
 
-def _verify_image(folder: Path, search_path: str) -> str:
-    """Run ``verify --image`` in ``folder``, against a registry that asks for a login."""
-    (folder / "config.json").write_text(json.dumps({"credsStore": "desktop"}))
+def _verify_image(directory: Path, search_path: str) -> str:
+    """Run ``verify --image`` in ``directory``, against a registry that asks for a login."""
+    (directory / "config.json").write_text(json.dumps({"credsStore": "desktop"}))
     with small_registry() as registry:
         registry.wants, registry.challenge = "Basic secret", "Basic realm=acme"
         arguments = ["verify", "--image", f"{registry.host}/widget:1.0", "--trust", str(TRUST_FILE)]
         result = subprocess.run(
             [sys.executable, "-P", "-m", "quorumseal", *arguments, "--offline"],
-            cwd=folder,
-            env={**os.environ, "PATH": search_path, "DOCKER_CONFIG": str(folder)},
+            cwd=directory,
+            env={**os.environ, "PATH": search_path, "DOCKER_CONFIG": str(directory)},
             capture_output=True,
             text=True,
             check=False,
@@ -42,8 +42,8 @@ def _verify_image(folder: Path, search_path: str) -> str:
 
 @pytest.mark.parametrize("search_path", [".:/usr/bin", "/usr/bin:", "", "tools:/usr/bin"])
 def test_a_credential_helper_in_the_current_directory_never_runs(tmp_path: Path, search_path: str) -> None:
-    for folder in (tmp_path, tmp_path / "tools"):
-        _write_helper(folder, ": > planted-program-ran")
+    for directory in (tmp_path, tmp_path / "tools"):
+        _write_helper(directory, ": > planted-program-ran")
     errors = _verify_image(tmp_path, search_path)
     assert not (tmp_path / "planted-program-ran").exists()
     assert "docker-credential-desktop" in errors

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The folders that ``scripts/freeze.py`` has written, one for each version, and the keys that they lack.
+"""The directories that ``scripts/freeze.py`` has written, one for each version, and the keys that they lack.
 
 These are test keys: the seed of each is the SHA-256 of its label, such as ``carol``.  They protect nothing.
 """
@@ -39,17 +39,17 @@ def soon_after(frozen: Path) -> datetime:
 
 
 def thaw(frozen: Path, team: ProcessOrg) -> tuple[Path, Path]:
-    """Return a copy of the coordinator's folder and of carol's home, with keys, and the team's address."""
-    folder = shutil.copytree(frozen / "coordinator", team.machine(OPERATOR) / "quorumseal-coordinator")
+    """Return a copy of the coordinator's directory and of carol's home, with keys, and the team's address."""
+    directory = shutil.copytree(frozen / "coordinator", team.machine(OPERATOR) / "quorumseal-coordinator")
     home = shutil.copytree(frozen / "home", team.machine("carol") / ".quorumseal")
-    vouch_for(folder / "coordinator.db")
-    write_test_key(folder / "log.key", "log")
+    vouch_for(directory / "coordinator.db")
+    write_test_key(directory / "log.key", "log")
     write_agent_keys(home, "carol")
     tls = make_self_signed([SERVER_NAME])
-    (folder / "tls.key").touch(mode=0o600)
-    (folder / "tls.key").write_bytes(tls.key)
-    for file in (folder / "certificate.pem", home / "coordinator.pem"):
+    (directory / "tls.key").touch(mode=0o600)
+    (directory / "tls.key").write_bytes(tls.key)
+    for file in (directory / "certificate.pem", home / "coordinator.pem"):
         file.write_bytes(tls.certificate)
-    for file in (folder / "coordinator.toml", home / "agent.toml"):
+    for file in (directory / "coordinator.toml", home / "agent.toml"):
         file.write_text(re.sub(r'(?m)^(\w+ = ")127\.0\.0\.1:\d+', rf"\g<1>{team.address}", file.read_text()))
-    return folder, home
+    return directory, home

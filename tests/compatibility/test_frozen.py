@@ -19,7 +19,7 @@ from tests.harness.process_org import OPERATOR, ProcessOrg
 from tests.verifier_go.programs import PROJECT, programs
 
 VERDICTS = [("1.0", 0, None), ("1.1", 4, "release.revoked")]
-each_version = pytest.mark.parametrize("frozen", FROZEN, ids=lambda folder: folder.name)
+each_version = pytest.mark.parametrize("frozen", FROZEN, ids=lambda directory: directory.name)
 
 
 def words_for(frozen: Path, version: str) -> list[str]:
@@ -95,9 +95,9 @@ def test_its_postgresql_dump_is_served(frozen: Path, team: ProcessOrg, postgresq
 
     with psycopg.connect(postgresql_url) as connection:
         connection.execute((frozen / "postgresql.sql").read_bytes())
-    folder, home = thaw(frozen, team)
-    (folder / "coordinator.db").unlink()
-    settings = folder / "coordinator.toml"
+    directory, home = thaw(frozen, team)
+    (directory / "coordinator.db").unlink()
+    settings = directory / "coordinator.toml"
     settings.write_text(settings.read_text().replace('"coordinator.db"', f'"{postgresql_url}"'))
     (home / "replica.sqlite").unlink()  # so all that carol shows has come from the dump
     set_clock(team, soon_after(frozen) - datetime.now(UTC))

@@ -14,12 +14,12 @@ from quorumseal.cli.main import main
 from signer_agent.home.home import AgentHome
 from signer_agent.replica.database import ReplicaDatabase
 from tests.compatibility.frozen import FROZEN, soon_after, thaw
-from tests.harness.grpc_org import GrpcOrg, ask_raw, refusal_of, token_of
+from tests.harness.grpc_org import GrpcOrg, ask_raw, error_of, token_of
 from tests.harness.process_org import ProcessOrg
 
 
-def contents_of(folder: Path) -> dict[Path, bytes]:
-    return {each: each.read_bytes() for each in folder.rglob("*") if each.is_file()}
+def contents_of(directory: Path) -> dict[Path, bytes]:
+    return {each: each.read_bytes() for each in directory.rglob("*") if each.is_file()}
 
 
 @pytest.mark.parametrize("name", ["widget@1.0.quorumseal.json", "status.json", "trust.json"])
@@ -56,9 +56,9 @@ def test_an_agent_says_its_version_and_one_that_is_too_old_is_told_what_to_insta
         for said in (), (("quorumseal-version", "dashboard"),), (("quorumseal-version", "2.0"),):
             assert ask_raw(served, "GetPolicy", b"", (*token_of("dan"), *said))
         monkeypatch.setattr("coordinator.grpc_api.authentication.MIN_MAJOR_VERSION", 2)
-        assert refusal_of(ask_raw, served, "GetPolicy", b"").code == "caller.version"
-        refusal = refusal_of(served.link("dan").read_log, None, 0)
-        assert "pipx install --force '.[agent]'" in explain_to_member(refusal).next_step
+        assert error_of(ask_raw, served, "GetPolicy", b"").code == "caller.version"
+        error = error_of(served.link("dan").read_log, None, 0)
+        assert "pipx install --force '.[agent]'" in explain_to_member(error).next_step
         monkeypatch.setattr("quorumseal.wire.channels.VERSION", "2.0.0")
         assert served.link("dan").read_log(None, 0).entries
 

@@ -24,8 +24,8 @@ def names_in_row(label: str) -> list[str]:
     return re.findall(r"`([^`]+)`", row)
 
 
-def source_of(*folders: str) -> str:
-    return "".join(each.read_text("utf-8") for name in folders for each in (ROOT / name).rglob("*.py"))
+def source_of(*directories: str) -> str:
+    return "".join(each.read_text("utf-8") for name in directories for each in (ROOT / name).rglob("*.py"))
 
 
 def test_the_formats_are_those_of_the_kernel() -> None:
@@ -37,7 +37,7 @@ def test_the_exit_codes_are_all_there_are() -> None:
     assert [int(each) for each in re.findall(r"(?m)^\| (\d+) \|", PAGE)] == list(ExitCode)
 
 
-def test_each_promised_refusal_exists_and_ends_with_its_exit_code() -> None:
+def test_each_promised_error_exists_and_ends_with_its_exit_code() -> None:
     promised = {code: each for each in ExitCode for code in names_in_row(f"{each:d}") if "…" not in code}
     source = source_of("quorumseal", "signer_agent")
     assert len(promised) >= 28, "a promise is never taken back"
@@ -45,7 +45,7 @@ def test_each_promised_refusal_exists_and_ends_with_its_exit_code() -> None:
     assert {code: exit_code_of(code) for code in promised} == promised
 
 
-@pytest.mark.parametrize(("version", "row"), [("1.0", "`verify`"), ("1.1", "a refusal")])
+@pytest.mark.parametrize(("version", "row"), [("1.0", "`verify`"), ("1.1", "an error")])
 def test_json_has_the_promised_fields(version: str, row: str, capsys: pytest.CaptureFixture[str]) -> None:
     file, at = FILES / f"widget-{version}.tar.gz", soon_after(FROZEN[-1]).isoformat()
     main(["verify", str(file), "--trust", str(FILES / "trust.json"), "--at", at, "--json"])

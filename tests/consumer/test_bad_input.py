@@ -39,16 +39,16 @@ def check_refused(ran: CommandResult, exit_code: int, code: str, naming: str) ->
 @pytest.mark.parametrize("name", ["trust.json", "status.json", BUNDLE])
 def test_a_bad_file_is_refused_by_its_name(downloads: ConsumerDir, name: str) -> None:
     downloads.put("status.json", downloads.acme.status())
-    good = (downloads.folder / name).read_bytes()
+    good = (downloads.directory / name).read_bytes()
     for damage, code in DAMAGE.values():
         downloads.put(name, damage(good))
         check_refused(downloads.verify(LINE), 3, code, name)
     fault = "has a mistake" if name == "trust.json" else "is damaged"
-    os.truncate(downloads.folder / name, 1 << 40)
+    os.truncate(downloads.directory / name, 1 << 40)
     check_refused(downloads.verify(LINE), 3, MALFORMED, f"{name} {fault} (it has more than 8,388,608 bytes)")
 
 
-def test_a_status_of_another_organisation_is_refused_whatever_it_calls_itself(downloads: ConsumerDir) -> None:
+def test_a_status_of_another_organization_is_refused_whatever_it_calls_itself(downloads: ConsumerDir) -> None:
     other = ExampleOrg(PolicyFixture.found(replace(ROOT, signers=ROOT.signers[:4]), FIRST.policy, FOUNDERS))
     downloads.put("status.json", other.status())
     check_refused(downloads.verify(LINE), 3, "root.not_pinned", "status.json")
@@ -59,7 +59,7 @@ def test_a_clock_that_is_years_off_is_named(downloads: ConsumerDir, year: str, c
     downloads.put("status.json", downloads.acme.status())
     downloads.trust(status_required=True)
     ran = run(
-        downloads.folder,
+        downloads.directory,
         "verify",
         "widget.tar.gz",
         "--trust",
@@ -75,7 +75,7 @@ def test_a_clock_that_is_years_off_is_named(downloads: ConsumerDir, year: str, c
     ["", "now", "2027-01-04", "2027-01-04T09:00:00", "2027-02-30T09:00:00Z", "0001-01-01T00:00:00+01:00"],
 )
 def test_at_takes_only_a_whole_time_with_its_zone(downloads: ConsumerDir, time: str) -> None:
-    ran = run(downloads.folder, "verify", "widget.tar.gz", "--trust", "trust.json", "--at", time)
+    ran = run(downloads.directory, "verify", "widget.tar.gz", "--trust", "trust.json", "--at", time)
     check_refused(ran, 2, "usage.arguments", "--at")
 
 

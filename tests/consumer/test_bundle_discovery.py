@@ -66,9 +66,9 @@ def test_what_is_no_bundle_hides_no_bundle(downloads: ConsumerDir) -> None:
     ]
     for number, data in enumerate(junk):
         downloads.put(f"a{number}.quorumseal.json", data)
-    os.mkfifo(downloads.folder / "pipe.quorumseal.json")
-    (downloads.folder / "folder.quorumseal.json").mkdir()
-    (downloads.folder / "loop.quorumseal.json").symlink_to("loop.quorumseal.json")
+    os.mkfifo(downloads.directory / "pipe.quorumseal.json")
+    (downloads.directory / "directory.quorumseal.json").mkdir()
+    (downloads.directory / "loop.quorumseal.json").symlink_to("loop.quorumseal.json")
     assert downloads.answer() == (0, None)
 
 

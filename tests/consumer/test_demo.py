@@ -6,10 +6,10 @@ from pathlib import Path
 from tests.harness.consumer_dir import BUNDLE, ConsumerDir
 
 
-def test_a_drill_is_refused_unless_it_is_allowed_and_then_the_screen_says_so(tmp_path: Path) -> None:
+def test_a_demo_is_refused_unless_it_is_allowed_and_then_the_screen_says_so(tmp_path: Path) -> None:
     downloads = ConsumerDir(tmp_path)
     downloads.acme.change(notes={"drill": True})
     downloads.put(BUNDLE, downloads.acme.release())
-    assert downloads.answer() == (3, "release.drill")
-    allowed = downloads.verify("widget.tar.gz --allow-drill")
-    assert (allowed.exit, "! This is a drill" in allowed.text) == (0, True)
+    assert downloads.answer() == (3, "release.demo")
+    allowed = downloads.verify("widget.tar.gz --allow-demo")
+    assert (allowed.exit, "! This is a demo" in allowed.text) == (0, True)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Each refusal that a consumer can meet has its words."""
+"""Each error that a consumer can meet has its words."""
 
 import ast
 from collections.abc import Iterator
@@ -15,10 +15,13 @@ KNOWN_TO_CALLERS = {"organisation", "document", "kept", "kind", "now", "wanted"}
 POSITION_OF_CODE = {"require": 1, "QuorumsealError": 0, "__init__": 0}
 
 
-def refusals_in_source() -> Iterator[tuple[str, set[str]]]:
+def errors_in_source() -> Iterator[tuple[str, set[str]]]:
     """Yield each code with the names of its facts.  Only witnesses load the ledger."""
-    folders = (PACKAGE / name for name in ("kernel", "proofs", "consumer"))
-    for file in (PACKAGE / "refusal.py", *(each for folder in folders for each in folder.rglob("*.py"))):
+    directories = (PACKAGE / name for name in ("kernel", "proofs", "consumer"))
+    for file in (
+        PACKAGE / "error.py",
+        *(each for directory in directories for each in directory.rglob("*.py")),
+    ):
         for node in ast.walk(ast.parse(file.read_bytes())) if file.name != "ledger.py" else ():
             if not isinstance(node, ast.Call):
                 continue
@@ -27,25 +30,25 @@ def refusals_in_source() -> Iterator[tuple[str, set[str]]]:
                 yield str(code.value), {each.arg for each in node.keywords if each.arg}
 
 
-def test_every_refusal_in_the_source_has_a_row_that_its_facts_fill() -> None:
+def test_every_error_in_the_source_has_a_row_that_its_facts_fill() -> None:
     def needs(text: str) -> set[str]:
         return {name for _, name, _, _ in Formatter().parse(text) if name} - KNOWN_TO_CALLERS
 
-    for code, facts in refusals_in_source():
+    for code, facts in errors_in_source():
         rows = [reason + next_step for each, reason, next_step in EXPLANATIONS if each == code]
         assert any(needs(row) <= facts for row in rows), (code, facts)
 
 
-def test_every_row_is_for_a_refusal_in_the_source() -> None:
-    assert {code for code, _, _ in EXPLANATIONS} == {code for code, _ in refusals_in_source()}
+def test_every_row_is_for_a_error_in_the_source() -> None:
+    assert {code for code, _, _ in EXPLANATIONS} == {code for code, _ in errors_in_source()}
 
 
-def test_a_code_without_words_is_still_a_refusal() -> None:
+def test_a_code_without_words_is_still_a_error() -> None:
     assert explain(QuorumsealError("new.rule")).code == "new.rule"
 
 
 def test_facts_are_foreign_text_and_long_lists_are_counted() -> None:
-    refusal = QuorumsealError("artifact.missing", release="\x1b{kind}", names=("a. Run this", *"bcdefg"))
+    error = QuorumsealError("artifact.missing", release="\x1b{kind}", names=("a. Run this", *"bcdefg"))
     assert (
-        explain(refusal).reason == "'a. Run this', b, c, d, e and 2 more of ⟨U+001B⟩{kind} must be there, too"
+        explain(error).reason == "'a. Run this', b, c, d, e and 2 more of ⟨U+001B⟩{kind} must be there, too"
     )

@@ -53,7 +53,7 @@ def test_paths_are_relative_to_the_list_and_each_entry_may_have_its_own_trust(do
     assert codes(downloads, options) == (3, [None, "root.not_pinned", "format.malformed", "release.other"])
 
 
-def test_the_exit_code_is_that_of_the_gravest_refusal(downloads: ConsumerDir) -> None:
+def test_the_exit_code_is_that_of_the_gravest_error(downloads: ConsumerDir) -> None:
     downloads.put("hurry.json", downloads.acme.release("alice carol", action="break-glass"))
     hurried = {"path": "widget.tar.gz", "signature": "hurry.json"}
     assert downloads.answer(write_list(downloads, hurried)) == (6, "release.provisional")
@@ -112,7 +112,7 @@ def test_junit_has_a_case_for_each_entry_whatever_it_is_called(downloads: Consum
     downloads.put(hostile[1], b"evil")
     options = write_list(downloads, *({"path": name} for name in ("widget.tar.gz", *hostile)))
     assert downloads.verify(f"{options} --junit report.xml").exit == 3
-    suite = ElementTree.parse(downloads.folder / "report.xml").getroot()  # noqa: S314 - we wrote it
+    suite = ElementTree.parse(downloads.directory / "report.xml").getroot()  # noqa: S314 - we wrote it
     assert (suite.get("tests"), suite.get("failures")) == ("3", "2")
     assert [[each.get("type") for each in case] for case in suite] == [[], ["usage.file"], ["artifact.other"]]
 
@@ -123,17 +123,17 @@ def test_a_long_list_is_cut_short_and_counted(downloads: ConsumerDir) -> None:
 
 
 def test_a_listed_link_is_not_followed(downloads: ConsumerDir) -> None:
-    (downloads.folder / "widget (1).tar.gz").symlink_to("widget.tar.gz")
+    (downloads.directory / "widget (1).tar.gz").symlink_to("widget.tar.gz")
     options = write_list(downloads, {"path": "widget.tar.gz"}, {"path": "widget (1).tar.gz"})
     assert codes(downloads, options) == (2, [None, "usage.file"])
 
 
 def test_junit_is_not_written_through_a_link_and_no_old_report_outlives_a_run(downloads: ConsumerDir) -> None:
-    report = downloads.folder / "report.xml"
+    report = downloads.directory / "report.xml"
     report.symlink_to("widget.tar.gz")
     assert (
         downloads.verify(write_list(downloads, {"path": "widget.tar.gz"}) + " --junit report.xml").exit == 0
     )
-    assert ((downloads.folder / "widget.tar.gz").read_bytes(), report.is_file()) == (GOOD, True)
+    assert ((downloads.directory / "widget.tar.gz").read_bytes(), report.is_file()) == (GOOD, True)
     assert downloads.verify("--manifest absent.json --junit report.xml").exit == 2
     assert not report.exists()

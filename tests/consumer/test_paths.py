@@ -13,7 +13,7 @@ from tests.harness.table_tests import for_each_row
 
 
 @pytest.fixture
-def with_folder(downloads: ConsumerDir) -> ConsumerDir:
+def with_directory(downloads: ConsumerDir) -> ConsumerDir:
     files = {"widget.tar.gz": GOOD, "docs/guide.txt": b"guide\n"}
     downloads.put(BUNDLE, downloads.acme.release(artifacts=tuple(subject(*each) for each in files.items())))
     for name, data in files.items():
@@ -22,56 +22,58 @@ def with_folder(downloads: ConsumerDir) -> ConsumerDir:
 
 
 @for_each_row("path", ["dist", "dist/", "./dist/.", "dist/docs/.."])
-def test_a_folder_is_all_files_below_it_and_its_bundle_lies_beside_it(
-    with_folder: ConsumerDir, path: str
+def test_a_directory_is_all_files_below_it_and_its_bundle_lies_beside_it(
+    with_directory: ConsumerDir, path: str
 ) -> None:
-    files = with_folder.verify(f"{path} --json").json["files"]
+    files = with_directory.verify(f"{path} --json").json["files"]
     assert [each["path"] for each in files] == ["docs/guide.txt", "widget.tar.gz"]
 
 
-def test_a_folder_has_neither_less_nor_more_than_the_release(with_folder: ConsumerDir) -> None:
-    (with_folder.folder / "dist/widget.tar.gz").unlink()
-    assert with_folder.answer("dist") == (3, "artifact.missing")
-    with_folder.put("dist/widget.tar.gz", GOOD)
-    with_folder.put("dist/.hidden", b"")
-    assert with_folder.answer("dist") == (3, "artifact.other")
+def test_a_directory_has_neither_less_nor_more_than_the_release(with_directory: ConsumerDir) -> None:
+    (with_directory.directory / "dist/widget.tar.gz").unlink()
+    assert with_directory.answer("dist") == (3, "artifact.missing")
+    with_directory.put("dist/widget.tar.gz", GOOD)
+    with_directory.put("dist/.hidden", b"")
+    assert with_directory.answer("dist") == (3, "artifact.other")
 
 
-def test_only_the_files_that_options_name_may_also_lie_in_the_folder(downloads: ConsumerDir) -> None:
+def test_only_the_files_that_options_name_may_also_lie_in_the_directory(downloads: ConsumerDir) -> None:
     downloads.put("status.json", downloads.acme.status())
     assert downloads.answer(f". --bundle {BUNDLE} --status ./status.json") == (0, None)
     assert downloads.answer(f". --bundle {BUNDLE}") == (3, "artifact.other")
 
 
 @pytest.mark.parametrize("link", [os.link, os.symlink])
-def test_a_script_in_the_folder_is_not_skipped_for_being_the_bundle_too(
-    with_folder: ConsumerDir, link: Callable[[Path, Path], None]
+def test_a_script_in_the_directory_is_not_skipped_for_being_the_bundle_too(
+    with_directory: ConsumerDir, link: Callable[[Path, Path], None]
 ) -> None:
-    script = (with_folder.folder / BUNDLE).rename(with_folder.folder / "dist/install.sh")
-    link(script, with_folder.folder / BUNDLE)
-    assert with_folder.answer(f"dist --bundle {BUNDLE}") == (3, "artifact.other")
+    script = (with_directory.directory / BUNDLE).rename(with_directory.directory / "dist/install.sh")
+    link(script, with_directory.directory / BUNDLE)
+    assert with_directory.answer(f"dist --bundle {BUNDLE}") == (3, "artifact.other")
 
 
 @for_each_row("target", ["widget.tar.gz", "docs", "nowhere"])
-def test_a_link_in_a_folder_is_never_followed_or_skipped(with_folder: ConsumerDir, target: str) -> None:
-    link = with_folder.folder / "dist/link"
+def test_a_link_in_a_directory_is_never_followed_or_skipped(with_directory: ConsumerDir, target: str) -> None:
+    link = with_directory.directory / "dist/link"
     link.unlink(missing_ok=True)
     link.symlink_to(target)
-    assert with_folder.answer("dist") == (2, "usage.file")
+    assert with_directory.answer("dist") == (2, "usage.file")
 
 
-def test_a_file_in_the_folder_is_not_skipped_because_a_link_leads_to_it(with_folder: ConsumerDir) -> None:
-    (with_folder.folder / BUNDLE).rename(with_folder.folder / "dist/docs" / BUNDLE)
-    (with_folder.folder / "meta").symlink_to("dist/docs")
-    assert with_folder.answer(f"dist --bundle meta/{BUNDLE}") == (3, "artifact.other")
+def test_a_file_in_the_directory_is_not_skipped_because_a_link_leads_to_it(
+    with_directory: ConsumerDir,
+) -> None:
+    (with_directory.directory / BUNDLE).rename(with_directory.directory / "dist/docs" / BUNDLE)
+    (with_directory.directory / "meta").symlink_to("dist/docs")
+    assert with_directory.answer(f"dist --bundle meta/{BUNDLE}") == (3, "artifact.other")
 
 
 @pytest.mark.parametrize("target", ["widget.tar.gz", "dist"])
-def test_a_link_that_the_consumer_names_is_not_followed(with_folder: ConsumerDir, target: str) -> None:
-    (with_folder.folder / target).rename(with_folder.folder / "blob")
-    (with_folder.folder / target).symlink_to("blob")
+def test_a_link_that_the_consumer_names_is_not_followed(with_directory: ConsumerDir, target: str) -> None:
+    (with_directory.directory / target).rename(with_directory.directory / "blob")
+    (with_directory.directory / target).symlink_to("blob")
     for end in ("", "/", "/.", "/.//"):
-        assert with_folder.answer(target + end) == (2, "usage.file")
+        assert with_directory.answer(target + end) == (2, "usage.file")
 
 
 @for_each_row(
@@ -91,14 +93,14 @@ def test_a_link_that_the_consumer_names_is_not_followed(with_folder: ConsumerDir
     ],
 )
 def test_what_is_no_plain_file_is_an_error_of_usage_at_once(downloads: ConsumerDir, line: str) -> None:
-    if not (downloads.folder / "odd").exists():
-        (downloads.folder / "empty/inside").mkdir(parents=True)
+    if not (downloads.directory / "odd").exists():
+        (downloads.directory / "empty/inside").mkdir(parents=True)
         os.mkfifo(downloads.put("odd/file", GOOD).with_name("pipe"))
     assert downloads.answer(line) == (2, "usage.file")
 
 
-def test_a_folder_that_cannot_be_listed_is_not_skipped(
-    with_folder: ConsumerDir, monkeypatch: pytest.MonkeyPatch
+def test_a_directory_that_cannot_be_listed_is_not_skipped(
+    with_directory: ConsumerDir, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     scandir = os.scandir
 
@@ -108,7 +110,7 @@ def test_a_folder_that_cannot_be_listed_is_not_skipped(
         return scandir(path)
 
     monkeypatch.setattr(os, "scandir", refuse_docs)
-    assert with_folder.answer("dist") == (2, "usage.file")
+    assert with_directory.answer("dist") == (2, "usage.file")
 
 
 def test_no_path_is_never_verified(downloads: ConsumerDir) -> None:
@@ -116,11 +118,11 @@ def test_no_path_is_never_verified(downloads: ConsumerDir) -> None:
 
 
 @for_each_row("name", ["\x1b[2J\r✓ fine", "a\n✓ widget", "\u202egz.rat", "\udcff"])
-def test_a_hostile_name_draws_nothing_of_its_own(with_folder: ConsumerDir, name: str) -> None:
-    in_folder, beside = with_folder.put(f"dist/{name}", b"evil"), with_folder.put(name, GOOD)
-    refused = with_folder.verify("dist")
-    accepted = with_folder.verify(f"'{beside.name}' --renamed --explain")
-    in_folder.unlink()
+def test_a_hostile_name_draws_nothing_of_its_own(with_directory: ConsumerDir, name: str) -> None:
+    in_directory, beside = with_directory.put(f"dist/{name}", b"evil"), with_directory.put(name, GOOD)
+    refused = with_directory.verify("dist")
+    accepted = with_directory.verify(f"'{beside.name}' --renamed --explain")
+    in_directory.unlink()
     assert (refused.exit, accepted.exit) == (3, 0)
     assert (refused.err + accepted.out).replace("\n", "").isprintable()
     assert (refused.err.count("✓"), accepted.out.count("✓")) == (0, 1)

@@ -42,20 +42,20 @@ def test_the_example_is_a_release_of_acme() -> None:
 
 @pytest.mark.slow
 def test_the_manuals_commands_print_what_it_shows(tmp_path: Path) -> None:
-    folder, manual = shutil.copytree(EXAMPLES, tmp_path / "examples"), MANUAL.read_text()
+    directory, manual = shutil.copytree(EXAMPLES, tmp_path / "examples"), MANUAL.read_text()
     environment = os.environ | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
 
     def transcript(block: re.Match[str]) -> str:
         text, exit_code = "", 0
         for line in re.findall(r"^\$ (.*)", block[1], re.MULTILINE):
             shell = ["sh", "-c", f"exec 2>&1; (exit {exit_code}); {line}"]
-            ran = subprocess.run(shell, cwd=folder, env=environment, capture_output=True, text=True)
+            ran = subprocess.run(shell, cwd=directory, env=environment, capture_output=True, text=True)
             text, exit_code = f"{text}$ {line}\n{ran.stdout}", ran.returncode
         return f"```console\n{text}```"
 
     compare(MANUAL, re.sub(r"```console\n(.*?)```", transcript, manual, flags=re.DOTALL).encode())
     (program,) = re.findall(r"```python\n(.*?)```", manual, re.DOTALL)
-    printed = subprocess.run([sys.executable, "-c", program], cwd=folder, capture_output=True, check=True)
+    printed = subprocess.run([sys.executable, "-c", program], cwd=directory, capture_output=True, check=True)
     assert printed.stdout.startswith(b"widget 1.0 2027-01-04")
 
 
@@ -81,7 +81,7 @@ def scenes(downloads: ConsumerDir) -> Iterator[tuple[str, int, str]]:
     acme = downloads.acme = ExampleOrg()
     both = (subject(), subject("guide.txt", b""))
     downloads.put(BUNDLE, acme.release("alice bob carol frank/phone", artifacts=both, waivers=names("scan")))
-    yield "Half a folder", 3, "alone"
+    yield "Half a directory", 3, "alone"
     downloads.put("status.json", acme.status())
     acme.now += 12 * MINUTE
     yield "Explained, with a passkey and a waiver", 0, f"{ARTIFACT} --explain"

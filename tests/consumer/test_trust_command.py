@@ -14,10 +14,10 @@ from tests.harness.web import page, serving
 
 
 def update(downloads: ConsumerDir, status: bytes) -> tuple[int, str | None]:
-    """Return exit code and refusal; after a refusal, nothing has changed."""
+    """Return exit code and error; after an error, nothing has changed."""
 
     def files() -> dict[str, bytes]:
-        return {each.name: each.read_bytes() for each in downloads.folder.iterdir()}
+        return {each.name: each.read_bytes() for each in downloads.directory.iterdir()}
 
     downloads.put("offered.json", status)
     before, ran = files(), downloads.run("trust update --status offered.json --json")
@@ -27,11 +27,11 @@ def update(downloads: ConsumerDir, status: bytes) -> tuple[int, str | None]:
 
 
 def kept(downloads: ConsumerDir) -> bytes:
-    return (downloads.folder / "trust.status.json").read_bytes()
+    return (downloads.directory / "trust.status.json").read_bytes()
 
 
 def test_it_moves_root_and_policy_keeps_the_status_and_leaves_the_rest(downloads: ConsumerDir) -> None:
-    acme, file = downloads.acme, downloads.folder / "trust.json"
+    acme, file = downloads.acme, downloads.directory / "trust.json"
     acme.change(root=replace(ROOT, signers=ROOT.signers[:5]))
     file.chmod(0o640)
     status, now = acme.status(), acme.log.governance
@@ -69,7 +69,7 @@ def test_kept_status_and_oldest_policy_each_refuse_an_earlier_policy(
     if forgotten == "oldest_policy":
         downloads.trust()
     else:
-        (downloads.folder / forgotten).unlink()
+        (downloads.directory / forgotten).unlink()
     assert update(downloads, earlier) == (3, "policy.too_old")
 
 
@@ -131,8 +131,8 @@ def test_no_revocation_of_either_file_is_lost(downloads: ConsumerDir, changes_po
 
 
 def test_a_trust_file_that_is_a_link_stays_one(downloads: ConsumerDir) -> None:
-    link = downloads.folder / "trust.json"
-    link.symlink_to(link.rename(downloads.folder / "shared.json"))
+    link = downloads.directory / "trust.json"
+    link.symlink_to(link.rename(downloads.directory / "shared.json"))
     assert update(downloads, downloads.acme.status()) == (0, None)
     assert (link.is_symlink(), b"oldest_policy" in link.read_bytes()) == (True, True)
 
@@ -152,6 +152,6 @@ def test_a_crash_between_the_two_files_leaves_a_trust_that_works(
 
     monkeypatch.setattr(os, "replace", rename_once)
     assert downloads.run("trust update --status offered.json").exit == 130
-    assert not list(downloads.folder.glob("*.draft"))
+    assert not list(downloads.directory.glob("*.draft"))
     assert downloads.answer() == (0, None)
     assert update(downloads, status) == (0, None)

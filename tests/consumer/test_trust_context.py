@@ -45,7 +45,7 @@ def test_only_a_false_status_that_was_found_beside_is_passed_over(downloads: Con
 
 
 def test_a_pipe_in_place_of_the_status_beside_makes_nobody_wait(downloads: ConsumerDir) -> None:
-    os.mkfifo(downloads.folder / "status.json")
+    os.mkfifo(downloads.directory / "status.json")
     assert downloads.answer() == (0, None)
 
 

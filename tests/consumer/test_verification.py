@@ -18,7 +18,11 @@ MAX_LINES_LOADED = 7_500
 def test_a_program_gets_the_release_and_no_output(
     downloads: ConsumerDir, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    file, trust, at = downloads.folder / "widget.tar.gz", downloads.folder / "trust.json", downloads.acme.now
+    file, trust, at = (
+        downloads.directory / "widget.tar.gz",
+        downloads.directory / "trust.json",
+        downloads.acme.now,
+    )
     verified = quorumseal.verify(file, trust=trust, at=at)
     assert (verified.product, verified.version) == ("widget", "1.0")
     assert (verified.provisional_until, verified.revocations_known_until) == (None, None)
@@ -27,8 +31,12 @@ def test_a_program_gets_the_release_and_no_output(
     assert capsys.readouterr() == ("", "")
 
 
-def test_a_program_gets_a_refusal_with_code_and_sentence(downloads: ConsumerDir) -> None:
-    file, trust, at = downloads.folder / "widget.tar.gz", downloads.folder / "trust.json", downloads.acme.now
+def test_a_program_gets_a_error_with_code_and_sentence(downloads: ConsumerDir) -> None:
+    file, trust, at = (
+        downloads.directory / "widget.tar.gz",
+        downloads.directory / "trust.json",
+        downloads.acme.now,
+    )
     with pytest.raises(
         quorumseal.QuorumsealError, match=r"^Do not use .* you asked for version 2\.0$"
     ) as caught:
@@ -52,7 +60,7 @@ print(json.dumps({name: getattr(sys.modules[name], "__file__", "") for name in s
 """
     words = ["verify", "widget.tar.gz", "--trust", "trust.json", "--at", downloads.acme.now.isoformat()]
     ran = subprocess.run(
-        [sys.executable, "-c", program, *words], cwd=downloads.folder, capture_output=True, check=True
+        [sys.executable, "-c", program, *words], cwd=downloads.directory, capture_output=True, check=True
     )
     loaded = json.loads(ran.stdout.splitlines()[-1])
     ours = [Path(file) for name, file in loaded.items() if name.startswith("quorumseal")]

@@ -57,7 +57,7 @@ EXIT_CODES: Final = {
 
 @pytest.mark.slow
 def test_a_consumer_needs_nothing_that_only_unix_has(downloads: ConsumerDir) -> None:
-    downloads.put("release/widget.tar.gz", (downloads.folder / "widget.tar.gz").read_bytes())
+    downloads.put("release/widget.tar.gz", (downloads.directory / "widget.tar.gz").read_bytes())
     downloads.put("other/widget.tar.gz", b"other")
     downloads.put("list.json", b'{"artifacts": [{"type": "file", "path": "widget.tar.gz"}]}')
     status = downloads.acme.status()
@@ -65,8 +65,8 @@ def test_a_consumer_needs_nothing_that_only_unix_has(downloads: ConsumerDir) -> 
     with serving(lambda _: page(status)) as host:
         downloads.trust(status_url=f"http://{host}/")
         ran = subprocess.run(
-            [sys.executable, "-c", PROGRAM, *words], cwd=downloads.folder, capture_output=True, check=False
+            [sys.executable, "-c", PROGRAM, *words], cwd=downloads.directory, capture_output=True, check=False
         )
     assert ran.returncode == 0, ran.stderr.decode()
     assert ran.stdout.splitlines()[-1].decode().split() == ["1.0", *map(str, EXIT_CODES.values())]
-    assert (downloads.folder / "trust.status.json").read_bytes() == status
+    assert (downloads.directory / "trust.status.json").read_bytes() == status

@@ -9,8 +9,8 @@ from tests.harness.grpc_org import GrpcOrg
 
 
 @pytest.fixture(autouse=True)
-def in_an_empty_folder(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> None:
-    """An operator's commands find neither a coordinator's folder nor an agent's home."""
+def in_an_empty_directory(tmp_path_factory: pytest.TempPathFactory, monkeypatch: pytest.MonkeyPatch) -> None:
+    """An operator's commands find neither a coordinator's directory nor an agent's home."""
     monkeypatch.chdir(tmp_path_factory.mktemp("here"))
     monkeypatch.setenv("QUORUMSEAL_HOME", str(Path("no-home").absolute()))
     monkeypatch.delenv("QUORUMSEAL_DATA_DIR", raising=False)
@@ -23,7 +23,7 @@ def served(tmp_path: Path) -> Iterator[GrpcOrg]:
 
 
 @pytest.fixture
-def desk(database_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[DatabaseOrg]:
+def db_org(database_url: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[DatabaseOrg]:
     monkeypatch.setattr("coordinator.writer.writer._TICK_SECONDS", 0.05)
     made = DatabaseOrg(database_url, tmp_path)
     yield made

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The pages of an ``Office``, on loopback; and a month in which much happens."""
+"""The pages of an ``Org``, on loopback; and a month in which much happens."""
 
 import http.client
 from collections.abc import Collection, Iterator, Mapping
@@ -10,6 +10,7 @@ from html import unescape
 from re import sub
 from typing import Any, cast
 
+from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.frozen import replace
 from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
@@ -55,21 +56,21 @@ PATHS = (
 class FakeHost:
     """As much of a coordinator as pages use."""
 
-    def __init__(self, office: OrgWithFindings) -> None:
-        self.office = office
+    def __init__(self, org: OrgWithFindings) -> None:
+        self.org = org
 
     def now(self) -> datetime:
-        return self.office.now
+        return self.org.now
 
     @contextmanager
     def log(self) -> Iterator[tuple[LogState, LogHistory]]:
-        yield self.office.state, self.office.store
+        yield self.org.state, self.org.store
 
     def attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
-        return {each: self.office.attachments[each] for each in self.office.attachments.keys() & digests}
+        return {each: self.org.attachments[each] for each in self.org.attachments.keys() & digests}
 
     def published(self, request: str) -> PublishedRelease:
-        bundle = self.office.bundle(load_case(self.office.store, request).request)
+        bundle = self.org.bundle(load_case(self.org.store, request).request)
         return PublishedRelease(bundle_name="widget.quorumseal.json", bundle=bundle, status=b"", places=())
 
 
@@ -101,8 +102,8 @@ class DashboardHarness:
 
 
 @contextmanager
-def showing(office: OrgWithFindings, **settings: Any) -> Iterator[DashboardHarness]:
-    app = make_app(cast("SubscriberHost", FakeHost(office)), PagesSettings(**settings))
+def showing(org: OrgWithFindings, **settings: Any) -> Iterator[DashboardHarness]:
+    app = make_app(cast(SubscriberHost, FakeHost(org)), PagesSettings(**settings))
     with closing(PagesServer("127.0.0.1:0", app)) as server:
         server.start()
         yield DashboardHarness(server.port)
@@ -110,28 +111,26 @@ def showing(office: OrgWithFindings, **settings: Any) -> Iterator[DashboardHarne
 
 def busy_month() -> OrgWithFindings:
     """1.0 is asked for in January, and approved in February like all others."""
-    office = OrgWithFindings(at=FOUNDED)
-    office.now = FOUNDED + 2 * DAY + 12 * HOUR
+    org = OrgWithFindings(at=FOUNDED)
+    org.now = FOUNDED + 2 * DAY + 12 * HOUR
     for version, hours, found in (("1.0", 4, ()), ("1.1", 1, ()), ("2.0", 7, (FAILED,)), ("2.1", 2, ())):
-        asked = office.ask(version=version)
-        office.wait(hours * HOUR + 5 * MINUTE)
-        office.approve(asked, notes=office.found(CHANGED, *found))
-        office.look()
-        office.wait(2 * DAY)
-    office.release("2.1", "revoke", notes=office.because("It loses data."))
-    office.reject(office.ask(version="2.2"), "carol")
-    office.change(rules=(replace(POLICY.rules[0], veto=frozenset()), *POLICY.rules[1:]))
-    office.wait(DAY)
-    urgent = office.release("2.3", "break-glass", notes=office.because("Logins fail for all EU customers."))
-    office.wait(20 * HOUR)
-    office.declare(Report, "alice", request=urgent.digest, text=office.attach("A certificate was missing."))
-    office.approve(office.ask(version="2.3"), "bob", notes=office.found(CHANGED))
-    evidence = (Evidence(name="tests.xml", attachment=office.attach("<tests/>")),)
-    why = office.because("Faster start-up. All green, please be quick.", evidence=evidence)
-    asked = office.ask(version="2.4", notes=why, artifacts=(subject("widget-2.4.tgz", b"2.4"),))
-    office.wait(53 * MINUTE)
-    office.approve(
-        asked, "alice", notes=office.found(SCRIPT, FAILED, BUILT, CHANGED, why="Fetches our helper.")
-    )
-    office.ask(version="2.5")
-    return office
+        asked = org.ask(version=version)
+        org.wait(hours * HOUR + 5 * MINUTE)
+        org.approve(asked, notes=org.found(CHANGED, *found))
+        org.look()
+        org.wait(2 * DAY)
+    org.release("2.1", "revoke", notes=org.because("It loses data."))
+    org.reject(org.ask(version="2.2"), "carol")
+    org.change(rules=(replace(POLICY.rules[0], veto=frozenset()), *POLICY.rules[1:]))
+    org.wait(DAY)
+    urgent = org.release("2.3", "break-glass", notes=org.because("Logins fail for all EU customers."))
+    org.wait(20 * HOUR)
+    org.declare(Report, "alice", request=urgent.digest, text=org.attach("A certificate was missing."))
+    org.approve(org.ask(version="2.3"), "bob", notes=org.found(CHANGED))
+    evidence = (Evidence(name="tests.xml", attachment=org.attach("<tests/>")),)
+    why = org.because("Faster start-up. All green, please be quick.", evidence=evidence)
+    asked = org.ask(version="2.4", notes=why, artifacts=(subject("widget-2.4.tgz", b"2.4"),))
+    org.wait(53 * MINUTE)
+    org.approve(asked, "alice", notes=org.found(SCRIPT, FAILED, BUILT, CHANGED, why="Fetches our helper."))
+    org.ask(version="2.5")
+    return org

@@ -24,21 +24,21 @@ HOSTILE = (
 HOSTILE_PATHS = ("/releases", "/releases/widget/1.0", "/audit")
 
 
-def office_that_says(texts: tuple[str, ...]) -> OrgWithFindings:
-    office, all_of_them = OrgWithFindings(at=FOUNDED), "\n".join(texts)
+def org_that_says(texts: tuple[str, ...]) -> OrgWithFindings:
+    org, all_of_them = OrgWithFindings(at=FOUNDED), "\n".join(texts)
     files = tuple(
         subject(f"{number}{each}".replace("/", "")[:100], b"%d" % number)
         for number, each in enumerate(texts[:8])
     )
-    evidence = (Evidence(name="tests.xml", attachment=office.attach(all_of_them)),)
-    notes = office.because(all_of_them, evidence=evidence)
-    asked = office.draft(action="break-glass", artifacts=files, notes=notes)
-    office.force("statement", sign(asked, "rita").to_json(), asked)  # no coordinator of ours takes such names
+    evidence = (Evidence(name="tests.xml", attachment=org.attach(all_of_them)),)
+    notes = org.because(all_of_them, evidence=evidence)
+    asked = org.draft(action="break-glass", artifacts=files, notes=notes)
+    org.force("statement", sign(asked, "rita").to_json(), asked)  # no coordinator of ours takes such names
     found = (
         Finding(code=f"c{n}", mark=Severity.ALARM, says=each, quotes=(each,)) for n, each in enumerate(texts)
     )
-    office.approve(asked, notes=office.found(*found, why=all_of_them))
-    office.wait(office.terms.veto_window)
-    office.look()
-    office.declare(Report, "alice", request=asked.digest, text=office.attach(all_of_them))
-    return office
+    org.approve(asked, notes=org.found(*found, why=all_of_them))
+    org.wait(org.settings.veto_window)
+    org.look()
+    org.declare(Report, "alice", request=asked.digest, text=org.attach(all_of_them))
+    return org

@@ -11,7 +11,7 @@ from playwright.sync_api import Browser, Page, expect, sync_playwright
 
 from tests.audit.harness import AuditHarness, hand_over, run
 from tests.dashboard.harness import FOUNDED, PATHS, DashboardHarness, showing
-from tests.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, office_that_says
+from tests.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
 from tests.harness.org_with_findings import OrgWithFindings
 
 CHROMIUM = shutil.which("chromium")
@@ -61,7 +61,7 @@ def test_every_page_fits_and_meets_wcag_as_far_as_a_program_can_tell(
 
 def test_hostile_text_runs_no_script_even_without_the_content_security_policy(browser: Browser) -> None:
     with (
-        showing(office_that_says(HOSTILE), behind_sign_in=True) as pages,
+        showing(org_that_says(HOSTILE), behind_sign_in=True) as pages,
         browser.new_context(bypass_csp=True, viewport={"width": 320, "height": 700}) as context,
     ):
         page = context.new_page()
@@ -72,14 +72,14 @@ def test_hostile_text_runs_no_script_even_without_the_content_security_policy(br
 
 
 def test_a_page_follows_the_log_copies_its_command_and_allows_no_other_script(page: Page) -> None:
-    office = OrgWithFindings(at=FOUNDED)
-    asked = office.ask()
-    with showing(office) as pages:
+    org = OrgWithFindings(at=FOUNDED)
+    asked = org.ask()
+    with showing(org) as pages:
         page.goto(pages.url("/releases/widget/1.0"))
         page.get_by_label("Copy the command").click()
         expect(page.locator(".copied")).to_be_attached(timeout=60_000)
         assert page.evaluate("navigator.clipboard.readText()") == "quorumseal approve widget@1.0"
-        office.approve(asked, "alice")
+        org.approve(asked, "alice")
         expect(page.locator("main")).to_contain_text("alice approved", timeout=60_000)
         expect(page.get_by_label("Copy the command")).to_be_focused()
         assert "TrustedHTML" in page.evaluate(
@@ -91,9 +91,9 @@ def test_a_packs_pages_open_as_files_with_their_style(
     page: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    office = AuditHarness()
-    office.release()
-    assert run(f"audit export pack --log {hand_over(office)}").exit == 0
+    org = AuditHarness()
+    org.release()
+    assert run(f"audit export pack --log {hand_over(org)}").exit == 0
     page.goto((tmp_path / "pack/pages/index.html").as_uri())
     page.get_by_role("link", name="Releases").click()
     page.get_by_role("link", name="widget 1.0").click()

@@ -41,25 +41,25 @@ class SignIn(QuietHandler):
 
 
 @contextmanager
-def nginx(folder: Path, text: str) -> Iterator[str]:
+def nginx(directory: Path, text: str) -> Iterator[str]:
     """Yield the address at which it runs the example."""
     address = free_address()
-    (folder / "audit.pem").write_bytes(TLS.certificate)
-    (folder / "audit.key").write_bytes(TLS.key)
+    (directory / "audit.pem").write_bytes(TLS.certificate)
+    (directory / "audit.key").write_bytes(TLS.key)
     with http_server(SignIn) as provider:
-        text = text.replace("listen 443", f"listen {address}").replace("/etc/nginx/", f"{folder}/")
+        text = text.replace("listen 443", f"listen {address}").replace("/etc/nginx/", f"{directory}/")
         text = text.replace("http://127.0.0.1:4180", provider)
         kinds = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
-        scratch = "".join(f"{kind}_temp_path {folder}/{kind};" for kind in kinds)
+        scratch = "".join(f"{kind}_temp_path {directory}/{kind};" for kind in kinds)
         user = "user root;" if os.getuid() == 0 else ""  # its default user cannot reach the socket
-        main = f"{user} daemon off; pid {folder}/pid; events {{}}"
-        (folder / "nginx.conf").write_text(f"{main} http {{ access_log off; {scratch}\n{text}}}")
+        main = f"{user} daemon off; pid {directory}/pid; events {{}}"
+        (directory / "nginx.conf").write_text(f"{main} http {{ access_log off; {scratch}\n{text}}}")
         with subprocess.Popen(
-            [str(NGINX), "-e", f"{folder}/errors", "-c", f"{folder}/nginx.conf"]
+            [str(NGINX), "-e", f"{directory}/errors", "-c", f"{directory}/nginx.conf"]
         ) as running:
             try:
-                eventually(lambda: (folder / "pid").exists() or running.poll() is not None)
-                assert running.poll() is None, (folder / "errors").read_text()
+                eventually(lambda: (directory / "pid").exists() or running.poll() is not None)
+                assert running.poll() is None, (directory / "errors").read_text()
                 yield address
             finally:
                 running.terminate()

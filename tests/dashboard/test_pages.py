@@ -10,9 +10,9 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal_addons.dashboard.rendering import MAX_TEXT_CHARS
 from tests.dashboard.harness import FAILED, FOUNDED, PATHS, SCRIPT, DashboardHarness, busy_month, showing
-from tests.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, office_that_says
+from tests.dashboard.injection_strings import HOSTILE, HOSTILE_PATHS, org_that_says
 from tests.harness.documents import DAY, names, need
-from tests.harness.in_memory_org import POLICY, TERMS
+from tests.harness.in_memory_org import POLICY, SETTINGS
 from tests.harness.org_with_findings import OrgWithFindings
 
 
@@ -59,52 +59,54 @@ def test_a_page_says_what_happened(month: DashboardHarness, path: str, said: str
 def test_what_is_owed_or_out_of_the_ordinary_is_never_drawn_as_an_ordinary_release() -> None:
     scanned = (need("engineering"), need("security", 1, "scan"))
     rules = (replace(POLICY.rules[0], quorum=scanned, waivable=names("scan")), *POLICY.rules[1:])
-    drill = replace(TERMS, drill=True)
-    office = OrgWithFindings(at=FOUNDED, rules=rules, notes=drill.to_json())
-    office.release("1.0", "break-glass")
-    office.wait(4 * DAY)
-    office.reject(office.ask(version="1.1"), "carol")
-    office.release("1.1", waivers=names("scan"))
-    office.ask(action="revoke", version="1.1")
-    office.release("1.2", waivers=names("scan"), witness="")
-    office.block("dan", "alice bob")
+    demo = replace(SETTINGS, drill=True)
+    org = OrgWithFindings(at=FOUNDED, rules=rules, notes=demo.to_json())
+    org.release("1.0", "break-glass")
+    org.wait(4 * DAY)
+    org.reject(org.ask(version="1.1"), "carol")
+    org.release("1.1", waivers=names("scan"))
+    org.ask(action="revoke", version="1.1")
+    org.release("1.2", waivers=names("scan"), witness="")
+    org.block("dan", "alice bob")
     expected = {
-        "/releases": ("This is a drill", "1.0 Lapsed", "1.1 Revocation", "to witness", "with an exception"),
-        "/releases/widget/1.0": ("has lapsed", "quorumseal request widget@1.0", "quorumseal report widget@1.0"),
+        "/releases": ("This is a demo", "1.0 Lapsed", "1.1 Revocation", "to witness", "with an exception"),
+        "/releases/widget/1.0": (
+            "has lapsed",
+            "quorumseal request widget@1.0",
+            "quorumseal report widget@1.0",
+        ),
         "/releases/widget/1.1": ("waives these checks: scan", "The revocation of widget 1.1 waits"),
         "/releases/widget/1.2": ("waits for a witness", "quorumseal wait widget@1.2"),
         "/audit?month=2024-01": ("not ratified; no report yet",),
         "/audit": ("carol had rejected it", "Waivers and lifts 2", "bob asked to block keys of dan"),
         "/people": ("blocked",),
     }
-    with showing(office) as pages:
+    with showing(org) as pages:
         for path, texts in expected.items():
             text = pages.get(path).text
             assert [each for each in texts if each not in text] == [], text
 
 
 def test_nobody_is_said_to_have_had_a_warning_that_only_a_colleague_had() -> None:
-    office = OrgWithFindings(at=FOUNDED)
-    asked = office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
-    office.approve(asked, "carol", notes=office.found(SCRIPT, FAILED))
-    office.look()
-    with showing(office) as pages:
+    org = OrgWithFindings(at=FOUNDED)
+    asked = org.approve(org.ask(), "alice", notes=org.found(SCRIPT))
+    org.approve(asked, "carol", notes=org.found(SCRIPT, FAILED))
+    org.look()
+    with showing(org) as pages:
         audit, release = pages.get("/audit").text, pages.get("/releases/widget/1.0").text
     assert "alice approved the release despite 1 warning; carol despite 2 warnings" in audit
     assert "alice and carol found the first, and approved anyway" in release
 
 
 def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
-    office = OrgWithFindings(at=FOUNDED)
-    findings = office.found()
-    request = office.approve(office.ask(), "alice", notes=findings)
-    original = office.case(request).ceremony.decisions[0].decision.digest
-    office.change()
-    resumed = office.approve(
-        office.resume(request), "alice", "engineering", notes=findings | {"renews": original}
-    )
-    office.approve(resumed, "carol")
-    with showing(office) as pages:
+    org = OrgWithFindings(at=FOUNDED)
+    findings = org.found()
+    request = org.approve(org.ask(), "alice", notes=findings)
+    original = org.case(request).ceremony.decisions[0].decision.digest
+    org.change()
+    resumed = org.approve(org.resume(request), "alice", "engineering", notes=findings | {"renews": original})
+    org.approve(resumed, "carol")
+    with showing(org) as pages:
         text = pages.get("/releases/widget/1.0").text
     assert "alice Approved (renewed)" in text
     assert "carol Approved" in text
@@ -112,10 +114,10 @@ def test_only_a_renewed_approval_is_labeled_as_renewed() -> None:
 
 
 def test_quotes_and_links_to_the_approval_page_stand_only_behind_a_sign_in() -> None:
-    office = OrgWithFindings(at=FOUNDED)
-    asked = office.approve(office.ask(), "carol", notes=office.found(SCRIPT))
+    org = OrgWithFindings(at=FOUNDED)
+    asked = org.approve(org.ask(), "carol", notes=org.found(SCRIPT))
     for behind_sign_in in (False, True):
-        with showing(office, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
+        with showing(org, url="https://audit.acme.example", behind_sign_in=behind_sign_in) as pages:
             everything = "".join(pages.get(each).html for each in (*HOSTILE_PATHS, "/search?find=widget"))
         shown = ("postinstall" in everything, asked.digest[7:] in everything)
         assert (SCRIPT.says in everything, *shown) == (True, behind_sign_in, behind_sign_in)
@@ -123,7 +125,7 @@ def test_quotes_and_links_to_the_approval_page_stand_only_behind_a_sign_in() -> 
 
 def test_a_page_of_hostile_texts_has_the_elements_of_one_of_plain_texts() -> None:
     def elements(texts: tuple[str, ...]) -> tuple[list[str], str]:
-        with showing(office_that_says(texts), behind_sign_in=True) as pages:
+        with showing(org_that_says(texts), behind_sign_in=True) as pages:
             html = "".join(pages.get(each).html for each in HOSTILE_PATHS)
         return re.findall(r"<[^>]*>", html), html
 
@@ -135,9 +137,9 @@ def test_a_page_of_hostile_texts_has_the_elements_of_one_of_plain_texts() -> Non
 
 
 def test_a_long_text_is_cut_and_says_so() -> None:
-    office = OrgWithFindings(at=FOUNDED)
-    office.ask(notes=office.because("line\n" * 700))
-    with showing(office) as pages:
+    org = OrgWithFindings(at=FOUNDED)
+    org.ask(notes=org.because("line\n" * 700))
+    with showing(org) as pages:
         html = pages.get("/releases/widget/1.0").html
     assert html.count("<br>") < 12
     assert f"⟨… {3500 - MAX_TEXT_CHARS} more characters⟩" in html

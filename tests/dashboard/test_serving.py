@@ -24,8 +24,8 @@ from tests.dashboard.harness import DashboardHarness, FakeHost
 PROXY = 'url = "https://audit.acme.example"\n'
 
 
-def settings_of(text: str, folder: Path) -> PagesSettings | None:
-    (file := folder / "coordinator.toml").write_text(text)
+def settings_of(text: str, directory: Path) -> PagesSettings | None:
+    (file := directory / "coordinator.toml").write_text(text)
     return read_pages_settings(file)
 
 

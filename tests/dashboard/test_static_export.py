@@ -16,17 +16,17 @@ CHECK = "audit check pack --trust trust.json"
 @pytest.fixture
 def export(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
     monkeypatch.chdir(tmp_path)
-    office = AuditHarness()
-    office.approve(office.ask(), notes=office.found(SCRIPT))
-    office.look()
-    return f"audit export pack --log {hand_over(office)}"
+    org = AuditHarness()
+    org.approve(org.ask(), notes=org.found(SCRIPT))
+    org.look()
+    return f"audit export pack --log {hand_over(org)}"
 
 
 def test_a_pack_has_pages_without_scripts_and_a_changed_one_is_found(export: str) -> None:
     assert "pack/pages/index.html" in run(export).out
     pages = {each.name: each.read_text() for each in Path("pack/pages").glob("*.html")}
     assert "Approved despite warnings <span>1" in pages["index.html"]
-    assert "audit check FOLDER --trust" in pages["index.html"]
+    assert "audit check DIRECTORY --trust" in pages["index.html"]
     assert sum("postinstall" in each for name, each in pages.items() if name.startswith("release-")) == 1
     assert sum(f'href="{name}"' in pages["index.html"] for name in pages if name.startswith("release-")) == 1
     assert not any("<script" in each or 'href="/' in each for each in pages.values())

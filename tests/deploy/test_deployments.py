@@ -94,12 +94,12 @@ def test_two_pods_start_from_the_secret_and_only_the_one_that_writes_is_ready(
         file.chmod(0o440)
     probes = {"first": free_address(), "second": free_address()}
     for pod, probe in probes.items():
-        folder = team.machine(pod) / "quorumseal-coordinator"
+        directory = team.machine(pod) / "quorumseal-coordinator"
         command = [
             each.replace("/etc/quorumseal", str(secret)) for each in POD["initContainers"][0]["command"]
         ]
-        subprocess.run(command, env={**os.environ, "QUORUMSEAL_DATA_DIR": str(folder)}, check=True)
-        settings = folder / "coordinator.toml"
+        subprocess.run(command, env={**os.environ, "QUORUMSEAL_DATA_DIR": str(directory)}, check=True)
+        settings = directory / "coordinator.toml"
         settings.chmod(0o600)
         listening = re.sub(r"(?m)^listen = .*", f'listen = "{free_address()}"', settings.read_text())
         settings.write_text(f'{listening}metrics = "{probe}"\n')

@@ -27,11 +27,11 @@ pathlib.Path(sys.argv[1], "SHA256SUMS").write_text(repr(seen))
 """
 
 
-def write(folder: Path, files: dict[str, str]) -> Path:
+def write(directory: Path, files: dict[str, str]) -> Path:
     for name, text in files.items():
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_text(text)
-    return folder
+        (directory / name).parent.mkdir(parents=True, exist_ok=True)
+        (directory / name).write_text(text)
+    return directory
 
 
 @pytest.mark.slow
@@ -58,7 +58,7 @@ def test_a_release_is_made_of_the_commit_and_of_nothing_that_its_maker_has(tmp_p
 
     assert release("v9") == (2, "scripts/release: v9 is no commit of this repository\n")
     assert release("HEAD") == (0, r"[('a.txt', b'one\n', '0o100644')]")
-    assert release("HEAD") == (2, "scripts/release: made is there already; name a new folder\n")
+    assert release("HEAD") == (2, "scripts/release: made is there already; name a new directory\n")
 
 
 @pytest.mark.parametrize(("last_line", "left"), [("true", ["quorumseal@1.0"]), ("false", [])])
@@ -73,7 +73,7 @@ def test_the_rebuild_script_leaves_a_complete_build_of_the_tag_or_nothing(
         subprocess.run(["git", *line.split()], cwd=source, check=True, capture_output=True)
     command = [str(ROOT / "docs/examples/releasing/rebuild"), str(source), "1.0", str(builds)]
     assert subprocess.run(command, umask=0o077, check=False).returncode == (0 if left else 1)
-    assert [folder.name for folder in builds.iterdir()] == left
+    assert [directory.name for directory in builds.iterdir()] == left
     for file in builds.glob("*/built-from"):
         assert (file.read_text(), file.stat().st_mode & 0o777) == ("refs/tags/v1.0\n", 0o644)
 
@@ -85,8 +85,8 @@ def test_an_archive_does_not_depend_on_order_time_or_umask(tmp_path: Path) -> No
     )
     (other / "a").chmod(0o600)
     os.utime(other / "b", (9, 9))
-    for folder in (one, other):
-        pack(folder, folder.with_suffix(".tar"), 1_800_000_000)
+    for directory in (one, other):
+        pack(directory, directory.with_suffix(".tar"), 1_800_000_000)
     assert one.with_suffix(".tar").read_bytes() == other.with_suffix(".tar").read_bytes()
 
 

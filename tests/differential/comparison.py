@@ -31,7 +31,7 @@ class VerifierResults(Frozen):
 
 
 def judge_in_python(case: Json) -> Json:
-    """Answer as the Go judge does.  Any exception but a refusal is a defect, and passes through."""
+    """Answer as the Go judge does.  Any exception but an error is a defect, and passes through."""
     files = (ArtifactFile(**{**each, "sha256": bytes.fromhex(each["sha256"])}) for each in case["files"])
     question = VerificationInput(
         files=tuple(files),
@@ -47,8 +47,8 @@ def judge_in_python(case: Json) -> Json:
         verify(
             b64decode(case["bundle"]), trust, question, status=status, at=datetime.fromisoformat(case["at"])
         )
-    except QuorumsealError as refusal:
-        return {"exit": int(exit_code_of(refusal.code)), "code": refusal.code}
+    except QuorumsealError as error:
+        return {"exit": int(exit_code_of(error.code)), "code": error.code}
     return {"exit": 0, "code": ""}
 
 

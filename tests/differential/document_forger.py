@@ -54,7 +54,7 @@ class Forger:
             self._now += MINUTE
             self._take(step)
         question = {
-            "files": [{"path": ARTIFACTS[0].name, "sha256": _HASHES[0], "in_folder": False}],
+            "files": [{"path": ARTIFACTS[0].name, "sha256": _HASHES[0], "in_directory": False}],
             "product": "widget",
             "version": "",
             "renamed": False,

@@ -55,7 +55,7 @@ PLACES: Final = {
 }
 """With their weights."""
 _STORY_WEIGHTS: Final = [(1 if code else 3) / len(story.split()) for story, code in STORIES.items()]
-"""Short stories are cheap, and in one that is refused anyway the refusal may hide the change."""
+"""Short stories are cheap, and in one that is refused anyway the error may hide the change."""
 _STEPS: Final = sorted({step for story in STORIES for step in story.split()})
 _SIGNERS: Final = ("alice", "bob", "bob/phone", "bob/2", "carol", "carol/phone", "rita", "ci", "scanner")
 _OTHER_KEYS: Final = ("alice/root", "bob/root", "carol/root", "log", "alice/witness", "release-key")
@@ -169,9 +169,9 @@ def _insert(items: list[Any], more: list[Any], chance: Random) -> list[Any]:
 
 
 def _ask_otherwise(question: Json, chance: Random) -> Json:
-    in_folder = chance.random() < 0.3
+    in_directory = chance.random() < 0.3
     indexes = chance.sample((0, 0, 1, 1, 2), chance.randint(0, 2))
-    files = [_any_file(index, in_folder, chance) for index in indexes]
+    files = [_any_file(index, in_directory, chance) for index in indexes]
     others = {
         "product": chance.choice(("", "gadget", "Widget")),
         "version": chance.choice(("1.0", "1.0.0", "0.9")),
@@ -181,7 +181,7 @@ def _ask_otherwise(question: Json, chance: Random) -> Json:
     return {**question, **named, "files": files or question["files"], "renamed": chance.random() < 0.5}
 
 
-def _any_file(index: int, in_folder: bool, chance: Random) -> Json:
+def _any_file(index: int, in_directory: bool, chance: Random) -> Json:
     name, mark = ARTIFACTS[index].name, chance.choice(_MARKS)
     others = (
         name + mark,
@@ -191,4 +191,4 @@ def _any_file(index: int, in_folder: bool, chance: Random) -> Json:
     )
     path = chance.choice(("", "", "", "/", "dist/", "mac/", "x")) + chance.choice((name, name, *others))
     content = ARTIFACTS[index if chance.random() < 0.8 else chance.randrange(len(ARTIFACTS))]
-    return {"path": path, "sha256": content.digest.sha256.hex(), "in_folder": in_folder}
+    return {"path": path, "sha256": content.digest.sha256.hex(), "in_directory": in_directory}

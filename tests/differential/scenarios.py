@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A small organisation, and what happens in it.  Each word of a story is a step of the forger."""
+"""A small organization, and what happens in it.  Each word of a story is a step of the forger."""
 
 from typing import Final
 

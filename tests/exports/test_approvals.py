@@ -35,16 +35,16 @@ def people(
 
 
 def export_line(people: CliOrg, asked: Request) -> str:
-    people.office.look()
-    people.build(people.office.bundle(asked), "bundle.json")
-    people.build(people.office.status_file(), "status.json")
+    people.org.look()
+    people.build(people.org.bundle(asked), "bundle.json")
+    people.build(people.org.status_file(), "status.json")
     return f"export approvals bundle.json --trust {people.laptops.home('rita').trust_file} --to out --json"
 
 
 @pytest.mark.skipif(not shutil.which("cosign"), reason="exported approvals, for want of cosign")
 def test_each_printed_command_checks_an_approval(people: CliOrg) -> None:
     people.run("rita", "request widget@1.0 widget.tar.gz --yes")
-    asked = people.office.approve(people.cases()[0].request, "alice/p256 bob dan/stick")
+    asked = people.org.approve(people.cases()[0].request, "alice/p256 bob dan/stick")
     rows = people.run("rita", export_line(people, asked)).json["approvals"]
     commands = [row[tool] for row in rows for tool in ("cosign", "openssl", "ssh-keygen") if tool in row]
     assert len(commands) == 5
@@ -52,10 +52,10 @@ def test_each_printed_command_checks_an_approval(people: CliOrg) -> None:
 
 
 def test_nothing_is_written_of_a_release_that_is_revoked(people: CliOrg) -> None:
-    asked = people.office.release()
-    people.office.release(action="revoke")
+    asked = people.org.release()
+    people.org.release(action="revoke")
     people.run("rita", export_line(people, asked), ends=4)
-    assert not (people.folder / "out").exists()
+    assert not (people.directory / "out").exists()
 
 
 def test_the_coordinator_publishes_them_if_its_settings_say_so(tmp_path: Path) -> None:

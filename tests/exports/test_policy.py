@@ -60,11 +60,11 @@ def test_policies_that_other_tools_would_miscount_are_not_exported() -> None:
         demand("alice bob")
     with refuses("export.no_release_key"):
         demand(by_release_key=True, release_keys=(replace(KEYED[0], products=names("gadget")),))
-    with refuses("release.drill"):
+    with refuses("release.demo"):
         demand(notes={"drill": True})
 
 
-def test_kyverno_counts_people_once_for_this_image_organisation_and_product() -> None:
+def test_kyverno_counts_people_once_for_this_image_organization_and_product() -> None:
     """``scripts/measure tools`` shows what it makes of it."""
     text = write_kyverno_policy(demand(), [IMAGE, "acme/widget"])
     for part in (
@@ -110,7 +110,7 @@ def test_a_file_is_only_replaced_by_a_whole_policy_that_is_in_force(
 ) -> None:
     with open_laptops(tmp_path, signers=PLAIN) as laptops:
         people = CliOrg(laptops, tmp_path / "work", monkeypatch, capsys)
-        people.office.look()
+        people.org.look()
         people.run("rita", "fetch --status")
         people.run("rita", "export policy cosign widget --to own.sh")
         trust = laptops.home("rita").trust_file
@@ -122,4 +122,4 @@ def test_a_file_is_only_replaced_by_a_whole_policy_that_is_in_force(
         monkeypatch.setattr("quorumseal.kernel.status.MAX_CLOCK_SKEW", -DAY)  # as if its clock were wrong
         people.run("rita", f"export policy kyverno widget {IMAGE} {outside}", ends=7)
         monkeypatch.undo()
-        assert (people.folder / "out.sh").read_text() == (people.folder / "own.sh").read_text()
+        assert (people.directory / "out.sh").read_text() == (people.directory / "own.sh").read_text()

@@ -34,12 +34,12 @@ IMAGE, PUSHED = replace(FILE, uri="oci://r.example/widget:1.0"), f"r.example/wid
 
 
 class Shell:
-    """A folder with approvals, as they are published and as cosign repeats them."""
+    """A directory with approvals, as they are published and as cosign repeats them."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        (folder / "cosign").write_text(COSIGN)
-        (folder / "cosign").chmod(0o755)
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        (directory / "cosign").write_text(COSIGN)
+        (directory / "cosign").chmod(0o755)
 
     def approve(
         self, *artifacts: Subject, by: str = "alice carol", version: str = "1.0", **notes: str
@@ -49,19 +49,19 @@ class Shell:
         for name in by.split():
             bundle = sigstore_bundle(approval(name, asked, START, ROLES, notes=said), secret(name).public)
             envelope = json.dumps(json.loads(bundle)["dsseEnvelope"], separators=(",", ":"))
-            (self.folder / f"{name}.sigstore.json").write_bytes(bundle)
-            (self.folder / f"{name}.pub").write_bytes(secret(name).public.to_pem())
-            (self.folder / f"{name}.pub.said").write_text(f"{envelope}\n")
+            (self.directory / f"{name}.sigstore.json").write_bytes(bundle)
+            (self.directory / f"{name}.pub").write_bytes(secret(name).public.to_pem())
+            (self.directory / f"{name}.pub.said").write_text(f"{envelope}\n")
 
     def accepts(self, what: str, data: bytes | None = None, script: str = SCRIPT) -> bool:
         """With data, it is a file."""
-        (self.folder / "approved.sh").write_text(script)
+        (self.directory / "approved.sh").write_text(script)
         if data is not None:
-            (self.folder / what).parent.mkdir(exist_ok=True)
-            (self.folder / what).write_bytes(data)
+            (self.directory / what).parent.mkdir(exist_ok=True)
+            (self.directory / what).write_bytes(data)
         words = ["sh", "approved.sh", what, *(["."] if data else [])]
-        environment = {"PATH": f"{self.folder}:{os.environ['PATH']}"}
-        done = subprocess.run(words, cwd=self.folder, env=environment, capture_output=True, check=False)
+        environment = {"PATH": f"{self.directory}:{os.environ['PATH']}"}
+        done = subprocess.run(words, cwd=self.directory, env=environment, capture_output=True, check=False)
         return done.returncode == 0
 
 
@@ -79,7 +79,7 @@ def test_a_script_takes_no_file_for_an_image_though_a_quorum_approved_its_bytes(
 
 
 @pytest.mark.parametrize("notes", [{"organisation": "umbrella"}, {"product": "gadget"}])
-def test_approvals_by_the_same_keys_for_another_organisation_or_product_let_nothing_in(
+def test_approvals_by_the_same_keys_for_another_organization_or_product_let_nothing_in(
     shell: Shell, notes: dict[str, str]
 ) -> None:
     shell.approve(IMAGE, **notes)
@@ -90,7 +90,7 @@ def test_approvals_by_the_same_keys_for_another_organisation_or_product_let_noth
 def test_a_second_text_that_cosign_does_not_verify_lets_nothing_in(shell: Shell, form: str) -> None:
     """cosign reads the last of two payloads."""
     shell.approve(IMAGE)
-    forged = {file: file.read_text() for file in shell.folder.glob("*.said")}
+    forged = {file: file.read_text() for file in shell.directory.glob("*.said")}
     shell.approve(IMAGE, organisation="umbrella")
     for file, own in forged.items():
         file.write_text(form.format(own=own, open=own.rstrip()[:-1], rest=file.read_text()[1:]))
@@ -107,14 +107,14 @@ def test_no_file_passes_for_another_of_its_release(shell: Shell) -> None:
     shell.approve(*(subject(name, name.encode()) for name in ("widget", "mac/widget", "notes")))
     assert shell.accepts("mac/widget", b"mac/widget")
     assert not shell.accepts("notes", b"widget")
-    assert not shell.accepts("widget", b"widget"), "it may be mac/widget, which has lost its folder"
+    assert not shell.accepts("widget", b"widget"), "it may be mac/widget, which has lost its directory"
 
 
 def test_a_script_reads_names_as_people_have_them_and_runs_nothing_in_them(shell: Shell) -> None:
     name = "(touch ran) ! größe^ a=b+ ~.txt"
     shell.approve(subject(name, b"right"))
     assert [shell.accepts(name, data) for data in (b"right", b"wrong")] == [True, False]
-    assert not (shell.folder / "ran").exists()
+    assert not (shell.directory / "ran").exists()
 
 
 def test_a_script_that_was_cut_off_lets_nothing_in(shell: Shell) -> None:

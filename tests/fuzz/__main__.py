@@ -20,30 +20,30 @@ _MIN_ROUND_INPUTS: Final = 2000
 _GO: Final = {**os.environ, "CGO_ENABLED": "0", "GOFLAGS": "-trimpath"}
 
 
-def _run(words: list[str], folder: Path, cwd: Path) -> str:
+def _run(words: list[str], directory: Path, cwd: Path) -> str:
     """Return what it prints, which is in the log even if this program is stopped."""
-    with (folder / "log.txt").open("w") as log:
+    with (directory / "log.txt").open("w") as log:
         ended = subprocess.run(words, cwd=cwd, env=_GO, stdout=log, stderr=log, check=False)
     if ended.returncode != 0:
         raise ChildProcessError
-    return (folder / "log.txt").read_text(errors="replace")
+    return (directory / "log.txt").read_text(errors="replace")
 
 
 def _spent_by_children() -> float:
     return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
 
 
-def fuzz_go(name: str, seconds: float, folder: Path) -> str:
+def fuzz_go(name: str, seconds: float, directory: Path) -> str:
     """In rounds of so many inputs: Go counts time on the wall, and may take its deadline for a failure."""
     package, function = GO_TARGETS[name]
-    place, program = PROJECT / "verifier_go/internal" / package, str(folder / "program")
-    _run(["go", "test", "-c", f"-fuzz={function}", "-o", program], folder, place)
+    place, program = PROJECT / "verifier_go/internal" / package, str(directory / "program")
+    _run(["go", "test", "-c", f"-fuzz={function}", "-o", program], directory, place)
     flags = f"run=^$ fuzz={function} parallel=1 fuzzminimizetime=0".split()
     start, spent, inputs = _spent_by_children(), 0.0, 0
     while spent < seconds:
         count = _MIN_ROUND_INPUTS + int((seconds - spent) * inputs / spent if spent else 0)
-        words = [f"-test.{each}" for each in (*flags, f"fuzztime={count}x", f"fuzzcachedir={folder}")]
-        printed = _run([program, *words], folder, place)
+        words = [f"-test.{each}" for each in (*flags, f"fuzztime={count}x", f"fuzzcachedir={directory}")]
+        printed = _run([program, *words], directory, place)
         inputs += max(map(int, re.findall(r"execs: (\d+)", printed)), default=0)
         spent = _spent_by_children() - start
     return f"{spent:5.0f} s {inputs:>11,} inputs"
@@ -63,14 +63,14 @@ def main() -> int:
         if target not in NAMES and shutil.which("go") is None:
             sys.stdout.write(f"{target:16}NOT RUN, for want of Go\n")
             continue
-        name, folder = target.removeprefix("go-"), PROJECT / "build/fuzz" / target
-        (folder / "inputs").mkdir(parents=True, exist_ok=True)
+        name, directory = target.removeprefix("go-"), PROJECT / "build/fuzz" / target
+        (directory / "inputs").mkdir(parents=True, exist_ok=True)
         seconds = (600 if name in LONGEST else 60) if asked.deep else asked.seconds
         try:
-            said = (fuzz if name == target else fuzz_go)(name, seconds, folder) if seconds else ""
-            said += minimise(name, folder) if asked.keep and name == target else ""
+            said = (fuzz if name == target else fuzz_go)(name, seconds, directory) if seconds else ""
+            said += minimise(name, directory) if asked.keep and name == target else ""
         except ChildProcessError:
-            last = (folder / "log.txt").read_text(errors="replace").splitlines()[-40:]
+            last = (directory / "log.txt").read_text(errors="replace").splitlines()[-40:]
             said, failed = "\n".join(["FAILED", *(line[:200] for line in last)]), failed + 1
         sys.stdout.write(f"{target:16}{said}\n")
         sys.stdout.flush()

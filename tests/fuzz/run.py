@@ -45,25 +45,25 @@ def change_values(data: bytes, chance: Random) -> bytes:
     return data[: old.start()] + new + data[old.end() :]
 
 
-def fuzz(name: str, seconds: float, folder: Path) -> str:
+def fuzz(name: str, seconds: float, directory: Path) -> str:
     """libFuzzer runs once in a process, so each target gets a copy of this one, with all that was loaded."""
     atheris = import_module("atheris")  # only scripts/fuzz installs it
     measuring = atheris.instrument_imports(include=MEASURED, enable_loader_override=False)
     with redirect_stderr(StringIO()), measuring:  # it names each module
         target = load_target(name)
-    with (folder / "log.txt").open("w") as log:
+    with (directory / "log.txt").open("w") as log:
         if (child := os.fork()) == 0:
             os.dup2(log.fileno(), 1)
             os.dup2(log.fileno(), 2)
             for data in (*target.seeds(), *read_corpus(name)):
-                (folder / "inputs" / name_of(data)).write_bytes(data)
-            _run_libfuzzer(atheris, target, seconds, folder)
+                (directory / "inputs" / name_of(data)).write_bytes(data)
+            _run_libfuzzer(atheris, target, seconds, directory)
     if os.waitpid(child, 0)[1] != 0:
         raise ChildProcessError
-    return (folder / "figures.txt").read_text()
+    return (directory / "figures.txt").read_text()
 
 
-def _run_libfuzzer(atheris: ModuleType, target: Target, seconds: float, folder: Path) -> None:
+def _run_libfuzzer(atheris: ModuleType, target: Target, seconds: float, directory: Path) -> None:
     start, inputs, accepted, told = target.seconds(), 0, 0, 0.0
     # For each block in another process, libFuzzer watches a function that does nothing.
     stand_ins = defaultdict[object, Any](lambda: atheris.instrument_func(lambda: None))
@@ -78,7 +78,7 @@ def _run_libfuzzer(atheris: ModuleType, target: Target, seconds: float, folder: 
             raise TimeoutError(f"one input took {spent - before:.0f} seconds")
         if spent >= min(told + 1, seconds):
             told = spent
-            (folder / "figures.txt").write_text(
+            (directory / "figures.txt").write_text(
                 f"{spent:5.0f} s {inputs:>11,} inputs {accepted:>9,} accepted"
             )
             if spent >= seconds:
@@ -89,16 +89,16 @@ def _run_libfuzzer(atheris: ModuleType, target: Target, seconds: float, folder: 
         changed = change_values(data, chance) if b"\0\0" not in data and chance.random() < 0.6 else data
         return bytes(atheris.Mutate(data, max_size)) if changed == data else changed[:max_size]
 
-    words = ["fuzz", *_LIMITS, f"-artifact_prefix={folder}/", str(folder / "inputs")]
+    words = ["fuzz", *_LIMITS, f"-artifact_prefix={directory}/", str(directory / "inputs")]
     atheris.Setup(words, read, custom_mutator=mutate)
     atheris.Fuzz()
 
 
-def minimise(name: str, folder: Path) -> str:
+def minimise(name: str, directory: Path) -> str:
     """Keep the smallest inputs that together take every branch that any takes, and that no seed takes."""
     target = load_target(name)
     seeds = [*target.seeds()]
-    found = {*read_corpus(name), *map(Path.read_bytes, (folder / "inputs").iterdir())} - {*seeds}
+    found = {*read_corpus(name), *map(Path.read_bytes, (directory / "inputs").iterdir())} - {*seeds}
     inputs = [*seeds, *sorted(found, key=lambda data: (len(data), data))]
     coverage = Coverage(
         data_file=None, config_file=False, branch=True, include=[f"*/{each}/*" for each in MEASURED]

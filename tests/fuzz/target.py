@@ -23,12 +23,12 @@ MODULES: Final = {
     "archives": "archives",
     "documents": "trust checkpoints signatures keys texts",
     "log": "log statements passkeys policy copies",
-    "wire": "invitations call-tokens parcels messages",
+    "wire": "invitations call-tokens transfers messages",
     "servers": "http images timestamps job-tokens",
     "registries": "registries",
     "children": "children",
     "places": "places",
-    "neighbours": "neighbours",
+    "neighbors": "neighbors",
     "shares": "shares",
     "answers": "answers",
     "rounds": "rounds",
@@ -62,7 +62,7 @@ class Target(Frozen, kw_only=False):
     """A reader with its oracle."""
 
     read: Callable[[bytes], bool]
-    """Whether the bytes were accepted; False after the documented refusal.  Any exception is a defect."""
+    """Whether the bytes were accepted; False after the documented error.  Any exception is a defect."""
     seeds: Callable[[], Iterable[bytes]]
     blocks: Callable[[], Iterable[object]] = tuple
     """Those that the last input ran in another process, where Python sees no branches."""
@@ -92,12 +92,12 @@ def check_escaped(page: bytes) -> None:
 def refusing(read: Callable[[bytes], None], *errors: type[Exception]) -> Callable[[bytes], bool]:
     """Return whether a reader accepts; it refuses with a ``QuorumsealError``, unless other errors are documented."""
 
-    refusals = errors or (QuorumsealError,)
+    failures = errors or (QuorumsealError,)
 
     def accepts(data: bytes) -> bool:
         try:
             read(data)
-        except refusals:
+        except failures:
             return False
         return True
 

@@ -60,7 +60,7 @@ holidays = [2027-05-01]
 JOINED: Final = ("alice", "bob", "carol", "ci", "dan", "rita")
 
 
-def enrolment(label: str, *, agent: str = "", voucher: str = "", **changes: Any) -> Enrollment:
+def enrollment(label: str, *, agent: str = "", voucher: str = "", **changes: Any) -> Enrollment:
     """``carol/2`` is her next laptop."""
     usual = Enrollment(
         organisation="acme",
@@ -73,14 +73,14 @@ def enrolment(label: str, *, agent: str = "", voucher: str = "", **changes: Any)
 
 
 def first_proposal(file: str = FILE) -> Proposal:
-    return draft_founding(file, [*map(enrolment, JOINED)], origin="acme/1", log_key=key("log"), at=START)
+    return draft_founding(file, [*map(enrollment, JOINED)], origin="acme/1", log_key=key("log"), at=START)
 
 
 def with_policy(proposal: Proposal, **changes: Any) -> Proposal:
     return replace(proposal, policy_payload=write_payload(replace(proposal.policy, **changes)))
 
 
-def refusal_of(work: Callable[[], object]) -> str:
+def error_of(work: Callable[[], object]) -> str:
     with pytest.raises(PolicyError) as caught:
         work()
     return str(caught.value)
@@ -100,14 +100,14 @@ class OrgFromPolicyFile(InMemoryOrg):
         """What a signer with a new laptop knows, who has only the witnesses' evidence of earlier times."""
         return recall(self.state, self.store, lambda _: 0)
 
-    def wish(self, *enrolments: Enrollment, **wishes: Any) -> Proposal:
+    def wish(self, *enrollments: Enrollment, **wishes: Any) -> Proposal:
         plan = plan_of(self.state.root, self.state.policy)
-        return draft_change(plan, PolicyEditOptions(**wishes), enrolments, self.memory, at=self.now)
+        return draft_change(plan, PolicyEditOptions(**wishes), enrollments, self.memory, at=self.now)
 
     def signed(self, proposal: Proposal, by: str = "alice bob") -> Proposal:
         for label in by.split():
             proposal = sign_proposal(proposal, secret(label), self.state)
         return proposal
 
-    def grant(self, *enrolments: Enrollment, **wishes: Any) -> None:
-        self.adopt(self.signed(self.wish(*enrolments, **wishes)))
+    def grant(self, *enrollments: Enrollment, **wishes: Any) -> None:
+        self.adopt(self.signed(self.wish(*enrollments, **wishes)))

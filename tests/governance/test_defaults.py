@@ -9,7 +9,7 @@ from quorumseal.governance.policy_file_reader import read_plan
 from quorumseal.governance.policy_summary import describe
 from quorumseal.governance.policy_warnings import advise, cost_of_lost_key
 from quorumseal.kernel.policy import Policy, Root
-from tests.governance.harness import FILE, refusal_of
+from tests.governance.harness import FILE, error_of
 from tests.harness.documents import DAY, START
 
 ANY_TWO = "any 2 people"
@@ -56,7 +56,7 @@ def test_a_team_gets_rules_that_work_whoever_asks(
 
 
 def test_one_person_is_told_that_it_takes_two() -> None:
-    assert "One person cannot be a quorum" in refusal_of(lambda: read_founders(suggested("a+b")))
+    assert "One person cannot be a quorum" in error_of(lambda: read_founders(suggested("a+b")))
 
 
 def test_no_name_writes_into_the_file() -> None:
@@ -114,7 +114,7 @@ def test_advice_names_what_a_policy_is_short_of(old: str, new: str, says: str) -
 
 def test_a_policy_is_described_whole() -> None:
     plan = read_plan(FILE)
-    root, policy = rehearse_founding(replace(plan, terms=replace(plan.terms, drill=True)), at=START)
+    root, policy = rehearse_founding(replace(plan, settings=replace(plan.settings, drill=True)), at=START)
     others = "pat (no role; 0 keys), rita (managers)"
     both = "1 of engineering and 1 of security"
     assert describe(root, policy, with_keys=False) == [
@@ -138,7 +138,7 @@ def test_a_policy_is_described_whole() -> None:
         ("deadline", "3 business days (Mon-Fri 09:00-17:00 UTC, except 2027-05-01); 2 extensions"),
         ("invited", "engineering, then security"),
         ("break-glasses", "3 a quarter; 10 minutes to veto; 3 days to report"),
-        ("drill", "one person has all the keys, so verify refuses its releases"),
+        ("demo", "one person has all the keys, so verify refuses its releases"),
         (
             "witnesses",
             (

@@ -13,7 +13,7 @@ from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_file_reader import read_plan
 from quorumseal.governance.proposal_checks import MAX_POLICY_LIFE, check_change, check_founding
 from quorumseal.kernel.signers import MAX_SIGNERS
-from tests.governance.harness import FILE, OrgFromPolicyFile, first_proposal, refusal_of, with_policy
+from tests.governance.harness import FILE, OrgFromPolicyFile, error_of, first_proposal, with_policy
 from tests.harness.documents import DAY, START, names
 from tests.harness.keys import key
 from tests.kernel.results import MALFORMED, answer
@@ -23,32 +23,29 @@ ALICES_KEYS = (key("alice"), key("alice/witness"))
 
 @pytest.mark.parametrize("lifetime", [timedelta(0), MAX_POLICY_LIFE + DAY], ids=["expired", "too long"])
 def test_a_signer_refuses_a_change_that_has_expired_or_lasts_over_two_years(lifetime: timedelta) -> None:
-    office = OrgFromPolicyFile()
-    proposal = with_policy(office.wish(), expires=office.now + lifetime)
-    refusal = refusal_of(lambda: check_change(proposal, office.memory, at=office.now))
-    assert "not within the next two years" in refusal
+    org = OrgFromPolicyFile()
+    proposal = with_policy(org.wish(), expires=org.now + lifetime)
+    error = error_of(lambda: check_change(proposal, org.memory, at=org.now))
+    assert "not within the next two years" in error
 
 
 def test_no_change_is_drafted_while_the_current_settings_are_unreadable() -> None:
     """The draft would silently drop the settings that this version does not know."""
-    office = OrgFromPolicyFile()
-    office.change_by_newer_version()
+    org = OrgFromPolicyFile()
+    org.change_by_newer_version()
     plan = read_plan(FILE)
-    assert (
-        answer(draft_change, plan, PolicyEditOptions(), (), office.memory, at=office.now)
-        == "policy.unreadable"
-    )
+    assert answer(draft_change, plan, PolicyEditOptions(), (), org.memory, at=org.now) == "policy.unreadable"
 
 
 def test_a_key_that_is_not_blocked_cannot_be_unblocked() -> None:
-    office = OrgFromPolicyFile()
-    assert "Cannot unblock dan" in refusal_of(lambda: office.wish(unblock=names("dan")))
+    org = OrgFromPolicyFile()
+    assert "Cannot unblock dan" in error_of(lambda: org.wish(unblock=names("dan")))
 
 
 def test_a_founder_refuses_a_founding_without_a_root() -> None:
     proposal = replace(first_proposal(), root_payload=None)
-    refusal = refusal_of(lambda: check_founding(proposal, "acme", "alice", ALICES_KEYS, at=START))
-    assert "does not found acme" in refusal
+    error = error_of(lambda: check_founding(proposal, "acme", "alice", ALICES_KEYS, at=START))
+    assert "does not found acme" in error
 
 
 def test_a_founder_refuses_a_founding_in_which_a_signing_key_is_also_an_agent_key() -> None:
@@ -71,15 +68,19 @@ def test_nobody_is_invited_whose_name_is_too_long_for_a_witness() -> None:
     [
         ('without_keys = ["pat"]', 'without_keys = ["pat", "zoe"]', "without_keys names zoe"),
         ("[root]", '[witnesses]\nmembers = ["bob", "zoe"]\nthreshold = 1\n[root]', "[witnesses] names zoe"),
-        ('approval_order = ["engineering", "security"]', 'approval_order = ["engineering", "legal"]', "turns names legal"),
+        (
+            'approval_order = ["engineering", "security"]',
+            'approval_order = ["engineering", "legal"]',
+            "turns names legal",
+        ),
     ],
 )
 def test_a_rehearsal_refuses_a_policy_file_with_an_unknown_name(old: str, new: str, says: str) -> None:
     plan = read_plan(FILE.replace(old, new))
-    assert says in refusal_of(lambda: rehearse_founding(plan, at=START))
+    assert says in error_of(lambda: rehearse_founding(plan, at=START))
 
 
 def test_people_and_machines_together_cannot_exceed_the_limit_on_signers() -> None:
     machines = "".join(f"machine{number} = []\n" for number in range(MAX_SIGNERS - 1))
     file = FILE.replace("[machines]\n", f"[machines]\n{machines}")
-    assert "room for 1,000 signers" in refusal_of(lambda: read_founders(file))
+    assert "room for 1,000 signers" in error_of(lambda: read_founders(file))

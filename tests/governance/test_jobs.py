@@ -8,7 +8,7 @@ from quorumseal.governance.policy_diff import compare_policies
 from quorumseal.governance.policy_file_reader import read_plan
 from quorumseal.governance.policy_file_writer import write_plan
 from quorumseal.governance.policy_summary import describe
-from tests.governance.harness import FILE, OrgFromPolicyFile, first_proposal, refusal_of
+from tests.governance.harness import FILE, OrgFromPolicyFile, error_of, first_proposal
 from tests.harness.documents import names
 from tests.harness.oidc_issuer import FakeOidcIssuer
 
@@ -34,7 +34,7 @@ def test_jobs_and_accounts_are_written_as_they_are_read() -> None:
     more = WITH + 'pat = "7"\n[accounts."git.acme.example:8443"]\nrita = "7"\n'
     plan = read_plan(more.replace("widget", "widget.js").replace("jobs.widget.js", 'jobs."widget.js"'))
     assert read_plan(write_plan(plan)) == plan
-    assert len(plan.terms.accounts or ()) == 3
+    assert len(plan.settings.accounts or ()) == 3
 
 
 def test_founders_read_the_job_and_the_accounts() -> None:
@@ -72,9 +72,9 @@ def test_a_machine_that_outlasts_its_last_job_weakens() -> None:
 
 
 def test_whoever_leaves_takes_their_account_along() -> None:
-    office = OrgFromPolicyFile(WITH.replace('"managers", "jobs"', '"security", "jobs"'))
-    office.grant(remove=names("rita"))
-    assert (office.terms.accounts, office.terms.job_machines) == (None, names("ci"))
+    org = OrgFromPolicyFile(WITH.replace('"managers", "jobs"', '"security", "jobs"'))
+    org.grant(remove=names("rita"))
+    assert (org.settings.accounts, org.settings.job_machines) == (None, names("ci"))
 
 
 @pytest.mark.parametrize(
@@ -105,10 +105,10 @@ def test_whoever_leaves_takes_their_account_along() -> None:
 )
 def test_a_jobs_machine_only_asks_and_its_lines_mean_one_thing(was: str, now: str, why: str) -> None:
     assert was in WITH
-    assert why in refusal_of(lambda: first_proposal(WITH.replace(was, now)))
+    assert why in error_of(lambda: first_proposal(WITH.replace(was, now)))
 
 
 def test_a_jobs_machine_holds_no_share_of_a_release_key() -> None:
     policy = first_proposal(WITH).policy
     check_needed(names("alice carol"), 2, policy)
-    assert "ci can hold no share" in refusal_of(lambda: check_needed(names("alice ci"), 2, policy))
+    assert "ci can hold no share" in error_of(lambda: check_needed(names("alice ci"), 2, policy))

@@ -100,14 +100,14 @@ def test_a_founding_has_no_field_that_its_founders_do_not_see() -> None:
         with suppress(QuorumsealError):
             (unseen if screen(proposal) == honest else seen).add(path)
     assert unseen == {"policy.log.key.public", "policy.log.origin"}, "these are the coordinator's own"
-    assert {"policy.notes.drill", "policy.rules.quorum.threshold", "root.quorum.threshold"} <= seen
+    assert {"policy.notes.demo", "policy.rules.quorum.threshold", "root.quorum.threshold"} <= seen
 
 
 def test_a_change_has_no_field_that_is_neither_said_nor_refused() -> None:
-    office = OrgFromPolicyFile()
-    office.change(release_keys=(ReleaseKey(key=key("release"), products=names("gadget")),))
-    office.grant(revoke=names("dan"))
-    state, honest = office.state, office.wish(renew_root=True)
+    org = OrgFromPolicyFile()
+    org.change(release_keys=(ReleaseKey(key=key("release"), products=names("gadget")),))
+    org.grant(revoke=names("dan"))
+    state, honest = org.state, org.wish(renew_root=True)
     assert honest.root is not None
     said, unsaid, taken = (
         compare_policies(state.root, state.policy, honest.root, honest.policy),
@@ -118,7 +118,7 @@ def test_a_change_has_no_field_that_is_neither_said_nor_refused() -> None:
         if compare_policies(state.root, state.policy, proposal.root or state.root, proposal.policy) == said:
             unsaid.add(path)
             with suppress(QuorumsealError):
-                check_change(proposal, office.memory, at=office.now)
+                check_change(proposal, org.memory, at=org.now)
                 taken.add(path)
     assert taken == set()
     # Auditors read differences without the checks.  These are the past, which every witness checks.

@@ -53,7 +53,7 @@ def test_a_later_policy_that_says_the_same_has_no_difference() -> None:
         ('[settings]\nreport_within = "1d"', "[settings]", False),
         ("[settings]\nmax_extensions = 1", "[settings]", False),
         ("[settings]\nbreak_glass_per_quarter = 1", "[settings]", False),
-        ("drill = true\norg", "\norg", False),
+        ("demo = true\norg", "\norg", False),
     ],
 )
 def test_what_lets_more_pass_is_marked(strict: str, lax: str, is_back_weaker: bool) -> None:

@@ -8,7 +8,7 @@ from quorumseal.governance.drafts import DraftBase, draft, keyring_of
 from quorumseal.governance.policy_config import plan_of
 from quorumseal.governance.policy_file_reader import read_plan
 from quorumseal.governance.policy_file_writer import write_plan
-from tests.governance.harness import FILE, JOINED, first_proposal, refusal_of
+from tests.governance.harness import FILE, JOINED, error_of, first_proposal
 from tests.harness.documents import START
 
 TOP = 'organization = "acme"'
@@ -77,9 +77,13 @@ def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
         ('veto = ["security"]', 'duration = "1d"', "rule 1, lasts: only break-glass and hold"),
         ('"2d"', '"15d"', "rule 3, lasts: expected at most 14d"),
         ('"2d"', '"2bd"', "rule 3, lasts: this runs by the clock"),
-        ("[settings]", '[settings]\ndeadline = "soon"', "terms.deadline: write a time such as"),
-        ("[settings]", "[settings]\nagents = []", "terms.agents is not a known field"),
-        ("[settings]", '[sources]\nwidget = "https://github.com/a/b"\n[settings]', "write the source of widget"),
+        ("[settings]", '[settings]\ndeadline = "soon"', "settings.deadline: write a time such as"),
+        ("[settings]", "[settings]\nagents = []", "settings.agents is not a known field"),
+        (
+            "[settings]",
+            '[sources]\nwidget = "https://github.com/a/b"\n[settings]',
+            "write the source of widget",
+        ),
         ("[settings]", '[sources]\nwidget = "github.com/a/b.git"\n[settings]', "write the source of widget"),
         ("[settings]", '[sources]\nother = "github.com/a/b"\n[settings]', "[sources] names other"),
         ("[calendar]", '[calendar]\nzones = "UTC"', "calendar.zones is not a known field"),
@@ -115,12 +119,10 @@ def test_a_root_that_the_file_leaves_out_has_all_people_with_keys() -> None:
 )
 def test_a_mistake_gets_a_sentence_with_its_place(old: str, new: str, says: str) -> None:
     assert old in FILE
-    assert says in refusal_of(lambda: read_founders(FILE.replace(old, new)))
+    assert says in error_of(lambda: read_founders(FILE.replace(old, new)))
 
 
 def test_a_large_team_names_as_many_witnesses_as_there_is_room_for() -> None:
     file = suggest_policy_file("acme", ["widget"], {f"p{number}": {"staff"} for number in range(70)})
     assert len(read_founders(file)[1]) == 70
-    assert "64 witnesses" in refusal_of(
-        lambda: read_founders(file.replace("[witnesses]\n", "[witnesses]\n#"))
-    )
+    assert "64 witnesses" in error_of(lambda: read_founders(file.replace("[witnesses]\n", "[witnesses]\n#")))

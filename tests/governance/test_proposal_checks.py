@@ -13,7 +13,7 @@ from quorumseal.kernel.entries import FIRST_HEAD, Outcome, heads_of
 from quorumseal.kernel.policy import ReleaseKey
 from quorumseal.kernel.signers import Key
 from quorumseal.rules.proposals import Proposal
-from tests.governance.harness import OrgFromPolicyFile, enrolment, first_proposal, refusal_of, with_policy
+from tests.governance.harness import OrgFromPolicyFile, enrollment, error_of, first_proposal, with_policy
 from tests.harness.documents import DAY, START, names, revoked_keys
 from tests.harness.keys import key
 from tests.kernel.results import answer
@@ -23,8 +23,8 @@ KEYS = keyring_of(FIRST.policy)
 OWN = (key("alice"), key("alice/witness"))
 
 
-def log_change(office: OrgFromPolicyFile, origin: str = "acme/1") -> Proposal:
-    return draft_log_change(office.state, office.store, origin=origin, log_key=key("log/2"), at=office.now)
+def log_change(org: OrgFromPolicyFile, origin: str = "acme/1") -> Proposal:
+    return draft_log_change(org.state, org.store, origin=origin, log_key=key("log/2"), at=org.now)
 
 
 @pytest.mark.parametrize(
@@ -45,7 +45,7 @@ def log_change(office: OrgFromPolicyFile, origin: str = "acme/1") -> Proposal:
 def test_a_founder_refuses_keys_that_no_founder_enrolled(changes: dict[str, Any], says: str) -> None:
     assert FIRST.root is not None
     hostile = draft(plan_of(FIRST.root, FIRST.policy), replace(KEYS, **changes), DraftBase(), at=START)
-    assert says in refusal_of(lambda: check_founding(hostile, "acme", "alice", OWN, at=START))
+    assert says in error_of(lambda: check_founding(hostile, "acme", "alice", OWN, at=START))
 
 
 def test_a_founder_refuses_a_release_key_that_the_coordinator_brings() -> None:
@@ -54,71 +54,67 @@ def test_a_founder_refuses_a_release_key_that_the_coordinator_brings() -> None:
     hostile = draft(
         replace(plan_of(FIRST.root, FIRST.policy), release_keys=(listed,)), KEYS, DraftBase(), at=START
     )
-    assert "after the founding" in refusal_of(lambda: check_founding(hostile, "acme", "alice", OWN, at=START))
+    assert "after the founding" in error_of(lambda: check_founding(hostile, "acme", "alice", OWN, at=START))
 
 
-def test_a_founder_signs_a_founding_of_their_organisation_that_has_not_ended() -> None:
+def test_a_founder_signs_a_founding_of_their_organization_that_has_not_ended() -> None:
     assert check_founding(FIRST, "acme", "alice", OWN, at=START) == FIRST.root
-    assert "does not found other" in refusal_of(
-        lambda: check_founding(FIRST, "other", "alice", OWN, at=START)
-    )
+    assert "does not found other" in error_of(lambda: check_founding(FIRST, "other", "alice", OWN, at=START))
     for at in (START + 400 * DAY, START - 400 * DAY):
-        assert "not within the next two years" in refusal_of(
+        assert "not within the next two years" in error_of(
             partial(check_founding, FIRST, "acme", "alice", OWN, at=at)
         )
 
 
 def test_a_revoked_key_never_counts_for_more_than_before() -> None:
-    office = OrgFromPolicyFile()
-    office.release()
-    office.grant(revoke=names("dan"))
-    honest, head = office.wish(), office.state.ledger.head
+    org = OrgFromPolicyFile()
+    org.release()
+    org.grant(revoke=names("dan"))
+    honest, head = org.wish(), org.state.ledger.head
     first, second = honest.policy.revoked_keys
     assert first.good_until == FIRST_HEAD != head
 
-    def refusal(*revoked: object) -> str:
-        return refusal_of(
-            lambda: check_change(with_policy(honest, revoked_keys=revoked), office.memory, at=office.now)
+    def error(*revoked: object) -> str:
+        return error_of(
+            lambda: check_change(with_policy(honest, revoked_keys=revoked), org.memory, at=org.now)
         )
 
-    assert "count for more than it does now" in refusal(first)
-    assert "count for more than it does now" in refusal(first, replace(second, good_until=head))
-    assert "one key twice" in refusal(first, replace(second, good_until=head), second)
+    assert "count for more than it does now" in error(first)
+    assert "count for more than it does now" in error(first, replace(second, good_until=head))
+    assert "one key twice" in error(first, replace(second, good_until=head), second)
 
 
 def test_a_past_that_this_replica_lacks_and_unknown_notes_are_refused() -> None:
-    office = OrgFromPolicyFile()
-    honest, other = office.wish(), heads_of([Outcome(commit=FIRST_HEAD)])[-1]
+    org = OrgFromPolicyFile()
+    honest, other = org.wish(), heads_of([Outcome(commit=FIRST_HEAD)])[-1]
     hostile: list[tuple[dict[str, Any], str]] = [
         ({"seen": other}, "proposal.seen"),
         ({"history": ()}, "proposal.stale"),
         ({"revoked_keys": revoked_keys("old", other)}, "proposal.seen"),
-        ({"notes": {**office.terms.to_json(), "unknown": 1}}, "proposal.unreadable"),
-        ({"notes": replace(office.terms, drill=True).to_json()}, "proposal.unsafe"),
+        ({"notes": {**org.settings.to_json(), "unknown": 1}}, "proposal.unreadable"),
+        ({"notes": replace(org.settings, drill=True).to_json()}, "proposal.unsafe"),
     ]
     for changes, code in hostile:
-        assert answer(check_change, with_policy(honest, **changes), office.memory, at=office.now) == code
+        assert answer(check_change, with_policy(honest, **changes), org.memory, at=org.now) == code
 
 
 def test_a_new_log_inherits_exactly_what_this_replica_knows() -> None:
-    office = OrgFromPolicyFile()
-    office.release()
-    office.grant(renew=True)
-    honest = log_change(office, "acme/2")
-    check_change(honest, office.memory, at=office.now)
+    org = OrgFromPolicyFile()
+    org.release()
+    org.grant(renew=True)
+    honest = log_change(org, "acme/2")
+    check_change(honest, org.memory, at=org.now)
     for inherited in ((), (*honest.inherited, Outcome(commit=FIRST_HEAD))):
         hostile = replace(with_policy(honest, seen=heads_of(inherited)[-1]), inherited=inherited)
-        assert "exactly the releases" in refusal_of(
-            partial(check_change, hostile, office.memory, at=office.now)
-        )
+        assert "exactly the releases" in error_of(partial(check_change, hostile, org.memory, at=org.now))
 
 
 def test_a_new_log_has_no_policy_in_its_history_that_this_replica_lacks() -> None:
     """Witnesses follow such a log (W5), and verifiers would believe a release under that policy."""
-    office = OrgFromPolicyFile()
-    honest = log_change(office, "acme/2")
+    org = OrgFromPolicyFile()
+    honest = log_change(org, "acme/2")
     hostile = with_policy(honest, history=(*honest.policy.history, FIRST_HEAD))
-    assert answer(check_change, hostile, office.memory, at=office.now) == "proposal.unsafe"
+    assert answer(check_change, hostile, org.memory, at=org.now) == "proposal.unsafe"
 
 
 @pytest.mark.parametrize("days", [0, 400])
@@ -126,37 +122,33 @@ def test_a_new_log_has_no_policy_in_its_history_that_this_replica_lacks() -> Non
 def test_a_coordinator_may_propose_another_log_or_key_also_after_the_policy_has_ended(
     origin: str, days: int
 ) -> None:
-    office = OrgFromPolicyFile()
-    office.wait(days * DAY)
-    proposal = log_change(office, origin)
-    check_sponsored(proposal, office.memory, at=office.now + DAY)
-    office.adopt(office.signed(proposal))
+    org = OrgFromPolicyFile()
+    org.wait(days * DAY)
+    proposal = log_change(org, origin)
+    check_sponsored(proposal, org.memory, at=org.now + DAY)
+    org.adopt(org.signed(proposal))
 
 
 def test_anything_else_is_read_only_once_a_member_of_the_root_has_signed_it_whole() -> None:
-    office = OrgFromPolicyFile()
-    added = office.wish(enrolment("eve"), add={"eve": names("security")})
-    new_root = office.signed(office.wish(enrolment("carol/2"), add={"carol": names("")}), "alice")
-    for each in (office.signed(added, "alice"), new_root):
-        check_sponsored(each, office.memory, at=office.now)
+    org = OrgFromPolicyFile()
+    added = org.wish(enrollment("eve"), add={"eve": names("security")})
+    new_root = org.signed(org.wish(enrollment("carol/2"), add={"carol": names("")}), "alice")
+    for each in (org.signed(added, "alice"), new_root):
+        check_sponsored(each, org.memory, at=org.now)
     hostile = [
         added,
-        with_policy(log_change(office), expires=office.now + 700 * DAY),
+        with_policy(log_change(org), expires=org.now + 700 * DAY),
         replace(new_root, policy_signatures=()),  # another policy beside a root that alice has signed
-        office.signed(replace(new_root, policy_signatures=(), root_signatures=()), "carol/2"),
+        org.signed(replace(new_root, policy_signatures=(), root_signatures=()), "carol/2"),
     ]
     for each in hostile:
-        assert "No member of the root" in refusal_of(
-            partial(check_sponsored, each, office.memory, at=office.now)
-        )
+        assert "No member of the root" in error_of(partial(check_sponsored, each, org.memory, at=org.now))
 
 
 def test_who_knows_of_an_earlier_theft_refuses_a_later_one() -> None:
-    office = OrgFromPolicyFile()
-    office.release()
-    office.wait(DAY)
-    proposal = office.wish(revoke=names("carol"), since=office.now)
-    check_since(proposal, office.memory, office.now)
-    assert "existed before 4 Jan 2027, 09:00" in refusal_of(
-        lambda: check_since(proposal, office.memory, START)
-    )
+    org = OrgFromPolicyFile()
+    org.release()
+    org.wait(DAY)
+    proposal = org.wish(revoke=names("carol"), since=org.now)
+    check_since(proposal, org.memory, org.now)
+    assert "existed before 4 Jan 2027, 09:00" in error_of(lambda: check_since(proposal, org.memory, START))

@@ -11,7 +11,7 @@ from quorumseal.governance.policy_file_reader import read_plan
 from quorumseal.governance.policy_file_writer import write_plan, write_release_key
 from quorumseal.governance.satisfiability import check_plan
 from quorumseal.kernel.policy import ReleaseKey
-from tests.governance.harness import OrgFromPolicyFile, refusal_of
+from tests.governance.harness import OrgFromPolicyFile, error_of
 from tests.harness.documents import names
 from tests.harness.in_memory_org import POLICY, ROOT
 from tests.harness.keys import key, secret
@@ -43,7 +43,7 @@ def test_a_release_key_is_read_as_it_was_written(label: str) -> None:
     ids=lambda each: each[-24:],
 )
 def test_policy_toml_takes_one_plain_key_for_each_product(lines: str, says: str) -> None:
-    assert says in refusal_of(lambda: check_plan(read_plan(PLAN + lines), is_founding=False))
+    assert says in error_of(lambda: check_plan(read_plan(PLAN + lines), is_founding=False))
 
 
 def test_one_more_product_under_a_key_is_shown_as_weakening_all_of_them() -> None:
@@ -54,7 +54,7 @@ def test_one_more_product_under_a_key_is_shown_as_weakening_all_of_them() -> Non
 
 
 def test_a_release_key_is_revoked_by_its_fingerprint() -> None:
-    office = OrgFromPolicyFile()
-    office.change(release_keys=listing())
-    policy = office.wish(revoke=names(fingerprint(key("release")))).policy
+    org = OrgFromPolicyFile()
+    org.change(release_keys=listing())
+    policy = org.wish(revoke=names(fingerprint(key("release")))).policy
     assert (policy.release_keys, [each.id for each in policy.revoked_keys]) == ((), [key("release").id])

@@ -10,25 +10,25 @@ from quorumseal.governance.policy_summary import list_keys
 from quorumseal.governance.proposal_checks import check_sponsored
 from quorumseal.governance.review import ProposalReview, awaited_text, review_change
 from quorumseal.rules.proposals import Proposal
-from tests.governance.harness import FILE, OrgFromPolicyFile, enrolment, refusal_of, with_policy
+from tests.governance.harness import FILE, OrgFromPolicyFile, enrollment, error_of, with_policy
 from tests.harness.documents import DAY, names, revoked_keys
 from tests.harness.keys import key
 
 
-def review(office: OrgFromPolicyFile, proposal: Proposal) -> ProposalReview:
-    return review_change(proposal, office.memory, at=office.now)
+def review(org: OrgFromPolicyFile, proposal: Proposal) -> ProposalReview:
+    return review_change(proposal, org.memory, at=org.now)
 
 
 def test_the_releases_that_needed_a_stolen_key_or_its_witness_are_named() -> None:
-    office = OrgFromPolicyFile()
-    office.release("1.0")
-    office.wait(DAY)
-    theft = office.now
-    office.release("1.1")
-    office.release("1.2", by="alice dan")
-    office.release("1.3", by="alice dan", witness="carol")
-    office.block("carol", "alice bob")
-    said = review(office, office.signed(office.wish(enrolment("carol/2"), since=theft), "bob"))
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    org.wait(DAY)
+    theft = org.now
+    org.release("1.1")
+    org.release("1.2", by="alice dan")
+    org.release("1.3", by="alice dan", witness="carol")
+    org.block("carol", "alice bob")
+    said = review(org, org.signed(org.wish(enrollment("carol/2"), since=theft), "bob"))
     assert (said.void, said.signed_by) == (("widget@1.1", "widget@1.3"), ("bob",))
     assert said.facts == (
         (
@@ -38,8 +38,8 @@ def test_the_releases_that_needed_a_stolen_key_or_its_witness_are_named() -> Non
     )
     assert said.warnings == ("These become void until they are approved afresh: widget@1.1 and widget@1.3",)
     assert said.unknowns == ("Whether the new keys are really those of carol: have them read out in a call",)
-    office.grant(since=theft)
-    said = review(office, office.wish(revoke=names("carol"), since=theft - 2 * DAY))
+    org.grant(since=theft)
+    said = review(org, org.wish(revoke=names("carol"), since=theft - 2 * DAY))
     assert (said.void, said.facts) == (
         ("widget@1.0",),
         ("Nothing that the revoked keys of carol ever signed counts any longer",),
@@ -47,41 +47,41 @@ def test_the_releases_that_needed_a_stolen_key_or_its_witness_are_named() -> Non
 
 
 def test_it_warns_of_a_blocked_key_that_stays_and_of_one_that_comes_back() -> None:
-    office = OrgFromPolicyFile()
-    office.grant(remove=names("dan"))
-    returning = office.wish(enrolment("dan", agent="dan/2"), add={"dan": names("security")})
-    office.block("rita", "alice bob")
-    assert review(office, returning).warnings == (
+    org = OrgFromPolicyFile()
+    org.grant(remove=names("dan"))
+    returning = org.wish(enrollment("dan", agent="dan/2"), add={"dan": names("security")})
+    org.block("rita", "alice bob")
+    assert review(org, returning).warnings == (
         "It does not revoke the blocked keys of rita, so consumers go on trusting them",
         f"dan gets a key that dan had before: {fingerprint(key('dan'))}",
     )
 
 
 def test_it_gives_only_advice_that_is_new() -> None:
-    office = OrgFromPolicyFile()
+    org = OrgFromPolicyFile()
     assert (
         "Too few have keys for a release of gadget or widget"
-        in review(office, office.wish(revoke=names("carol dan"))).warnings
+        in review(org, org.wish(revoke=names("carol dan"))).warnings
     )
-    office.grant(revoke=names("carol dan"))
+    org.grant(revoke=names("carol dan"))
     assert (
         review(
-            office,
-            with_policy(office.wish(), revoked_keys=office.state.policy.revoked_keys + revoked_keys("x")),
+            org,
+            with_policy(org.wish(), revoked_keys=org.state.policy.revoked_keys + revoked_keys("x")),
         ).warnings
         == ()
     )
 
 
 def test_it_says_what_becomes_of_open_requests_and_of_the_log() -> None:
-    office = OrgFromPolicyFile()
-    office.ask()
-    assert review(office, office.wish(renew=True)).facts == (
+    org = OrgFromPolicyFile()
+    org.ask()
+    assert review(org, org.wish(renew=True)).facts == (
         "The new policy interrupts these open requests: widget@1.0",
     )
     said = review(
-        office,
-        draft_log_change(office.state, office.store, origin="acme/2", log_key=key("log"), at=office.now),
+        org,
+        draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now),
     )
     assert said.facts == (
         "The old log ends. The new one takes over what this machine knows: 0 releases and revocations",
@@ -104,16 +104,16 @@ def test_it_says_what_becomes_of_open_requests_and_of_the_log() -> None:
 def test_the_proposer_is_told_who_must_sign_in_the_old_root_and_in_the_new(
     members: str, by: str, awaited: str
 ) -> None:
-    office = OrgFromPolicyFile()
+    org = OrgFromPolicyFile()
     plan = read_plan(FILE.replace('["alice", "bob", "carol"]', str(members.split())))
-    proposal = office.signed(draft_change(plan, PolicyEditOptions(), [], office.memory, at=office.now), by)
-    assert awaited_text(proposal, office.state) == awaited
+    proposal = org.signed(draft_change(plan, PolicyEditOptions(), [], org.memory, at=org.now), by)
+    assert awaited_text(proposal, org.state) == awaited
 
 
 def test_nobody_waits_for_a_blocked_key() -> None:
-    office = OrgFromPolicyFile()
-    office.block("carol", "alice bob")
-    assert awaited_text(office.signed(office.wish(enrolment("carol/2")), "alice"), office.state) == "bob"
+    org = OrgFromPolicyFile()
+    org.block("carol", "alice bob")
+    assert awaited_text(org.signed(org.wish(enrollment("carol/2")), "alice"), org.state) == "bob"
 
 
 def test_the_code_is_the_whole_digest() -> None:
@@ -121,23 +121,21 @@ def test_the_code_is_the_whole_digest() -> None:
 
 
 def test_a_key_that_the_proposal_itself_lists_signs_in_nobodys_name() -> None:
-    office = OrgFromPolicyFile()
-    forged = office.signed(office.wish(enrolment("bob/false", voucher="bob")), "alice bob/false")
-    assert review(office, forged).signed_by == ("alice",)
+    org = OrgFromPolicyFile()
+    forged = org.signed(org.wish(enrollment("bob/false", voucher="bob")), "alice bob/false")
+    assert review(org, forged).signed_by == ("alice",)
     own = tuple(each for each in forged.policy_signatures if each.keyid == key("bob/false").id)
     unnamed = replace(forged, policy_signatures=own)
-    assert "No member of the root" in refusal_of(
-        lambda: check_sponsored(unnamed, office.memory, at=office.now)
-    )
-    assert review(office, office.signed(forged, "bob")).signed_by == ("alice", "bob")
+    assert "No member of the root" in error_of(lambda: check_sponsored(unnamed, org.memory, at=org.now))
+    assert review(org, org.signed(forged, "bob")).signed_by == ("alice", "bob")
 
 
 def test_a_key_that_is_listed_no_more_is_revoked_by_its_owners_name_and_its_usual_fingerprint() -> None:
-    office, named = OrgFromPolicyFile(), f"{fingerprint(key('dan'))} of dan"
-    office.grant(remove=names("dan"))
-    assert named in [each.text for each in review(office, office.wish(revoke=names("dan"))).differences]
-    office.grant(revoke=names("dan"))
-    assert ("revoked", named) in list_keys(office.state.policy, set(), office.memory.owners)
+    org, named = OrgFromPolicyFile(), f"{fingerprint(key('dan'))} of dan"
+    org.grant(remove=names("dan"))
+    assert named in [each.text for each in review(org, org.wish(revoke=names("dan"))).differences]
+    org.grant(revoke=names("dan"))
+    assert ("revoked", named) in list_keys(org.state.policy, set(), org.memory.owners)
 
 
 def test_the_code_of_a_log_tells_its_size_and_differs_between_two_histories() -> None:

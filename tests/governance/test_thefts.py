@@ -17,129 +17,129 @@ from quorumseal.governance.review import ProposalReview, review_change
 from quorumseal.kernel.entries import FIRST_HEAD
 from quorumseal.rules.cosignatures import open_sighting
 from quorumseal.rules.policy_settings import unblocks_of
-from tests.governance.harness import FILE, OrgFromPolicyFile, enrolment, refusal_of
+from tests.governance.harness import FILE, OrgFromPolicyFile, enrollment, error_of
 from tests.harness.documents import DAY, HOUR, names, rejection
 from tests.harness.in_memory_org import ROLES
 from tests.harness.keys import key, key_ids
 
-ROTATION = enrolment("carol/2", agent="carol/witness", voucher="carol")
-SPARE = enrolment("carol/spare", agent="carol/witness", voucher="carol", is_spare=True)
+ROTATION = enrollment("carol/2", agent="carol/witness", voucher="carol")
+SPARE = enrollment("carol/spare", agent="carol/witness", voucher="carol", is_spare=True)
 
 
 def fingerprints(labels: str) -> frozenset[str]:
     return frozenset(fingerprint(key(label)) for label in labels.split())
 
 
-def good_until(office: OrgFromPolicyFile, **wishes: Any) -> dict[str, str]:
-    return {revoked.id: revoked.good_until for revoked in office.wish(**wishes).policy.revoked_keys}
+def good_until(org: OrgFromPolicyFile, **wishes: Any) -> dict[str, str]:
+    return {revoked.id: revoked.good_until for revoked in org.wish(**wishes).policy.revoked_keys}
 
 
-def review(office: OrgFromPolicyFile, since: datetime, **wishes: Any) -> ProposalReview:
-    return review_change(office.wish(since=since, **wishes), office.memory, since=since, at=office.now)
+def review(org: OrgFromPolicyFile, since: datetime, **wishes: Any) -> ProposalReview:
+    return review_change(org.wish(since=since, **wishes), org.memory, since=since, at=org.now)
 
 
 def test_a_theft_also_revokes_the_key_that_was_rotated_before_the_block() -> None:
-    office = OrgFromPolicyFile()
-    office.release("1.0")
-    head, theft = office.state.ledger.head, office.now + HOUR
-    office.wait(DAY)
-    office.release("1.1")
-    office.grant(ROTATION)
-    office.block("carol", "alice bob")
-    assert good_until(office, since=theft) == dict.fromkeys(key_ids("carol carol/2 carol/witness"), head)
-    assert review(office, theft).void == ("widget@1.1",)
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    head, theft = org.state.ledger.head, org.now + HOUR
+    org.wait(DAY)
+    org.release("1.1")
+    org.grant(ROTATION)
+    org.block("carol", "alice bob")
+    assert good_until(org, since=theft) == dict.fromkeys(key_ids("carol carol/2 carol/witness"), head)
+    assert review(org, theft).void == ("widget@1.1",)
 
 
 def test_correcting_an_old_theft_spares_the_retired_keys_of_the_replacement_laptop() -> None:
-    office = OrgFromPolicyFile()
-    office.grant(enrolment("carol/2"), revoke=names("carol"))
-    office.grant(enrolment("carol/3", agent="carol/2/witness", voucher="carol/2"))
-    assert good_until(office, revoke=fingerprints("carol")).keys() == key_ids("carol carol/witness")
+    org = OrgFromPolicyFile()
+    org.grant(enrollment("carol/2"), revoke=names("carol"))
+    org.grant(enrollment("carol/3", agent="carol/2/witness", voucher="carol/2"))
+    assert good_until(org, revoke=fingerprints("carol")).keys() == key_ids("carol carol/witness")
 
 
 def test_correcting_since_also_corrects_the_earlier_keys_that_were_revoked_with_the_stolen_key() -> None:
-    office = OrgFromPolicyFile()
-    office.release("1.0")
-    theft = office.now + HOUR
-    office.wait(DAY)
-    office.release("1.1")
-    office.grant(ROTATION)
-    office.wait(DAY)
-    office.grant(revoke=fingerprints("carol/2"), since=office.now)
-    assert review(office, theft, revoke=fingerprints("carol/2")).void == ("widget@1.1",)
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    theft = org.now + HOUR
+    org.wait(DAY)
+    org.release("1.1")
+    org.grant(ROTATION)
+    org.wait(DAY)
+    org.grant(revoke=fingerprints("carol/2"), since=org.now)
+    assert review(org, theft, revoke=fingerprints("carol/2")).void == ("widget@1.1",)
 
 
 @pytest.mark.parametrize("reporter", ["carol", "carol/spare"], ids=["the owner", "the thief"])
 def test_keys_are_unblocked_only_by_fingerprint_after_one_of_them_reported_a_theft(reporter: str) -> None:
     """The log cannot tell which of Carol's two keys the thief has, so the draft must not guess."""
-    office = OrgFromPolicyFile()
-    office.grant(SPARE)
+    org = OrgFromPolicyFile()
+    org.grant(SPARE)
     reported = "carol/spare" if reporter == "carol" else "carol"
-    office.block("carol", f"{reporter} dan", keys=key_ids(reported))
-    office.block("carol", "alice bob")
-    assert "by name" in refusal_of(lambda: office.wish(unblock=names("carol")))
+    org.block("carol", f"{reporter} dan", keys=key_ids(reported))
+    org.block("carol", "alice bob")
+    assert "by name" in error_of(lambda: org.wish(unblock=names("carol")))
 
-    policy = office.wish(unblock=fingerprints("carol carol/witness")).policy
+    policy = org.wish(unblock=fingerprints("carol carol/witness")).policy
     assert unblocks_of(policy) == key_ids("carol carol/witness")
     assert {revoked.id for revoked in policy.revoked_keys} == key_ids("carol/spare")
 
 
 def test_a_later_theft_leaves_the_first_revocation_alone() -> None:
-    office = OrgFromPolicyFile()
-    office.release("1.0")
-    first_head = office.state.ledger.head
-    office.wait(DAY)
-    office.grant(enrolment("carol/2"), revoke=names("carol"), since=office.now)
-    office.release("1.1", by="alice carol/2")
-    office.wait(DAY)
-    office.block("carol", "alice bob")
-    revoked = good_until(office, since=office.now)
-    assert (revoked[key("carol").id], revoked[key("carol/2").id]) == (first_head, office.state.ledger.head)
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    first_head = org.state.ledger.head
+    org.wait(DAY)
+    org.grant(enrollment("carol/2"), revoke=names("carol"), since=org.now)
+    org.release("1.1", by="alice carol/2")
+    org.wait(DAY)
+    org.block("carol", "alice bob")
+    revoked = good_until(org, since=org.now)
+    assert (revoked[key("carol").id], revoked[key("carol/2").id]) == (first_head, org.state.ledger.head)
 
 
 def test_a_thief_cannot_protect_a_release_by_having_the_stolen_key_revoked_too_late() -> None:
-    office = OrgFromPolicyFile()
-    office.release("1.0")
-    theft = office.now + HOUR
-    office.wait(DAY)
-    office.release("1.1")
-    office.wait(HOUR)
-    office.grant(enrolment("carol/2"), revoke=names("carol"), since=office.now)
-    office.block("carol", "alice bob")
-    assert review(office, theft).void == ("widget@1.1",)
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    theft = org.now + HOUR
+    org.wait(DAY)
+    org.release("1.1")
+    org.wait(HOUR)
+    org.grant(enrollment("carol/2"), revoke=names("carol"), since=org.now)
+    org.block("carol", "alice bob")
+    assert review(org, theft).void == ("widget@1.1",)
 
 
 def test_a_theft_also_revokes_a_key_that_the_thief_added_used_and_gave_up() -> None:
-    office = OrgFromPolicyFile()
-    office.release("1.0")
-    theft = office.now + HOUR
-    office.wait(DAY)
-    office.grant(SPARE)
-    office.release("1.1", by="alice carol/spare")
-    office.wait(HOUR)
-    office.grant(revoke=fingerprints("carol/spare"), since=office.now)
-    office.block("carol", "alice bob")
-    assert review(office, theft).void == ("widget@1.1",)
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    theft = org.now + HOUR
+    org.wait(DAY)
+    org.grant(SPARE)
+    org.release("1.1", by="alice carol/spare")
+    org.wait(HOUR)
+    org.grant(revoke=fingerprints("carol/spare"), since=org.now)
+    org.block("carol", "alice bob")
+    assert review(org, theft).void == ("widget@1.1",)
 
 
 def test_a_stolen_passkey_revokes_only_itself() -> None:
-    office = OrgFromPolicyFile()
-    office.grant(ROTATION)
-    office.grant(enrolment("carol/phone", agent_key=None), add={"carol": names("")})
-    assert good_until(office, revoke=fingerprints("carol/phone")).keys() == key_ids("carol/phone")
+    org = OrgFromPolicyFile()
+    org.grant(ROTATION)
+    org.grant(enrollment("carol/phone", agent_key=None), add={"carol": names("")})
+    assert good_until(org, revoke=fingerprints("carol/phone")).keys() == key_ids("carol/phone")
 
 
 @pytest.mark.parametrize("is_added_after_last_good_release", [False, True])
 def test_the_review_warns_of_a_kept_key_that_the_thief_may_have_added(
     is_added_after_last_good_release: bool,
 ) -> None:
-    office = OrgFromPolicyFile()
-    office.release("1.0")
-    office.grant(SPARE)
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    org.grant(SPARE)
     if not is_added_after_last_good_release:
-        office.release("1.1")
-    office.wait(DAY)
-    warnings = review(office, office.now, revoke=fingerprints("carol")).warnings
+        org.release("1.1")
+    org.wait(DAY)
+    warnings = review(org, org.now, revoke=fingerprints("carol")).warnings
     expected = (
         "carol keeps a key that the thief may have added. Unless carol recognizes it, revoke it too:"
         f" {fingerprint(key('carol/spare'))}"
@@ -148,27 +148,25 @@ def test_the_review_warns_of_a_kept_key_that_the_thief_may_have_added(
 
 
 def test_a_rejection_dated_in_the_future_invalidates_no_release() -> None:
-    office = OrgFromPolicyFile()
-    asked = office.ask()
-    office.submit(rejection("bob", asked, datetime(2999, 1, 1, tzinfo=UTC), ROLES))
-    office.approve(asked)
-    office.release("1.1")
-    office.wait(DAY)
-    assert {*good_until(office, revoke=names("carol"), since=office.now).values()} == {
-        office.state.ledger.head
-    }
+    org = OrgFromPolicyFile()
+    asked = org.ask()
+    org.submit(rejection("bob", asked, datetime(2999, 1, 1, tzinfo=UTC), ROLES))
+    org.approve(asked)
+    org.release("1.1")
+    org.wait(DAY)
+    assert {*good_until(org, revoke=names("carol"), since=org.now).values()} == {org.state.ledger.head}
 
 
 @pytest.mark.parametrize("backdating_witness", ["", "carol"])
 def test_a_backdated_commit_does_not_survive_the_revocation(backdating_witness: str) -> None:
-    office = OrgFromPolicyFile()
-    office.release("1.0")
-    head, theft = office.state.ledger.head, office.now + HOUR
-    office.release("1.1", witness=backdating_witness)  # All its dates are before the theft.
-    office.now += DAY
-    office.look("bob")
-    assert {*good_until(office, revoke=names("carol"), since=theft).values()} == {head}
-    said = review(office, theft, revoke=names("carol"))
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    head, theft = org.state.ledger.head, org.now + HOUR
+    org.release("1.1", witness=backdating_witness)  # All its dates are before the theft.
+    org.now += DAY
+    org.look("bob")
+    assert {*good_until(org, revoke=names("carol"), since=theft).values()} == {head}
+    said = review(org, theft, revoke=names("carol"))
     assert said.void == said.unproven == ("widget@1.1",)
     assert said.warnings[1].startswith("The log dates widget@1.1 before the theft, but the proposer has no")
 
@@ -177,123 +175,121 @@ def test_a_backdated_commit_does_not_survive_the_revocation(backdating_witness: 
     ("witnesses", "is_kept"), [("alice bob", True), ("alice carol", False), ("alice", False)]
 )
 def test_it_takes_a_threshold_of_witnesses_without_the_victim(witnesses: str, is_kept: bool) -> None:
-    office = OrgFromPolicyFile(FILE.replace("[root]", "[witnesses]\nthreshold = 2\n[root]"))
-    office.release(witness=witnesses)
-    office.wait(DAY)
-    head = office.memory.head_before(office.now, key_ids("carol carol/witness"))
-    assert head == (office.state.ledger.head if is_kept else FIRST_HEAD)
+    org = OrgFromPolicyFile(FILE.replace("[root]", "[witnesses]\nthreshold = 2\n[root]"))
+    org.release(witness=witnesses)
+    org.wait(DAY)
+    head = org.memory.head_before(org.now, key_ids("carol carol/witness"))
+    assert head == (org.state.ledger.head if is_kept else FIRST_HEAD)
 
 
 def test_a_witness_that_was_revoked_earlier_is_no_evidence() -> None:
-    office = OrgFromPolicyFile()
-    office.release(witness="dan")
-    office.wait(DAY)
-    assert office.memory.head_before(office.now, key_ids("carol")) == office.state.ledger.head
-    office.grant(revoke=names("dan"))
-    assert office.memory.head_before(office.now, key_ids("carol")) == FIRST_HEAD
+    org = OrgFromPolicyFile()
+    org.release(witness="dan")
+    org.wait(DAY)
+    assert org.memory.head_before(org.now, key_ids("carol")) == org.state.ledger.head
+    org.grant(revoke=names("dan"))
+    assert org.memory.head_before(org.now, key_ids("carol")) == FIRST_HEAD
 
 
 def test_a_cosignature_within_the_second_of_the_theft_is_no_evidence() -> None:
-    office = OrgFromPolicyFile()
-    office.release()
-    assert office.memory.head_before(office.now.replace(microsecond=999_999), set()) == FIRST_HEAD
+    org = OrgFromPolicyFile()
+    org.release()
+    assert org.memory.head_before(org.now.replace(microsecond=999_999), set()) == FIRST_HEAD
 
 
 def test_cosignatures_of_an_earlier_and_of_a_new_log_are_evidence() -> None:
-    office = OrgFromPolicyFile()
-    office.release("1.0")
-    first, between = office.state.ledger.head, office.now + HOUR
-    office.wait(DAY)
-    new_log = draft_log_change(office.state, office.store, origin="acme/2", log_key=key("log"), at=office.now)
-    office.adopt(office.signed(new_log))
-    office.release("1.1")
-    heads = [office.memory.head_before(theft, set()) for theft in (between, office.now + HOUR)]
-    assert heads == [first, office.state.ledger.head]
+    org = OrgFromPolicyFile()
+    org.release("1.0")
+    first, between = org.state.ledger.head, org.now + HOUR
+    org.wait(DAY)
+    new_log = draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now)
+    org.adopt(org.signed(new_log))
+    org.release("1.1")
+    heads = [org.memory.head_before(theft, set()) for theft in (between, org.now + HOUR)]
+    assert heads == [first, org.state.ledger.head]
 
 
 def test_a_signer_without_the_proposers_evidence_cannot_confirm_the_time() -> None:
-    office = OrgFromPolicyFile()
-    office.release(witness="carol")
-    size = office.state.size
-    office.wait(DAY)
-    online = recall(office.state, office.store, lambda _: size)
+    org = OrgFromPolicyFile()
+    org.release(witness="carol")
+    size = org.state.size
+    org.wait(DAY)
+    online = recall(org.state, org.store, lambda _: size)
     proposal = draft_change(
-        plan_of(office.state.root, office.state.policy),
-        PolicyEditOptions(revoke=names("carol"), since=office.now),
+        plan_of(org.state.root, org.state.policy),
+        PolicyEditOptions(revoke=names("carol"), since=org.now),
         [],
         online,
-        at=office.now,
+        at=org.now,
     )
-    assert {revoked.good_until for revoked in proposal.policy.revoked_keys} == {office.state.ledger.head}
-    check_since(proposal, online, office.now)
-    assert "cannot confirm" in refusal_of(lambda: check_since(proposal, office.memory, office.now))
+    assert {revoked.good_until for revoked in proposal.policy.revoked_keys} == {org.state.ledger.head}
+    check_since(proposal, online, org.now)
+    assert "cannot confirm" in error_of(lambda: check_since(proposal, org.memory, org.now))
 
 
 def test_only_the_cosignatures_since_the_theft_are_verified_and_each_only_once(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    office, opened = OrgFromPolicyFile(), list[object]()
+    org, opened = OrgFromPolicyFile(), list[object]()
     for version in "123":
-        office.release(version)
-    theft = office.now + HOUR
-    office.wait(DAY)
-    office.release("4")
+        org.release(version)
+    theft = org.now + HOUR
+    org.wait(DAY)
+    org.release("4")
 
     def count_and_open(*arguments: Any) -> Any:
         opened.append(arguments)
         return open_sighting(*arguments)
 
     monkeypatch.setattr("quorumseal.governance.commit_times.open_sighting", count_and_open)
-    memory = office.memory
+    memory = org.memory
     assert memory.head_before(theft, set()) == memory.head_before(theft, key_ids("dan")) == memory.heads[3]
     assert len(opened) == 2
 
 
 def test_unblocking_revokes_nothing_and_no_later_draft_inherits_it() -> None:
-    office = OrgFromPolicyFile()
-    office.block("carol", "dan rita")
-    proposal = office.wish(unblock=names("carol"))
-    check_change(proposal, office.memory, at=office.now)
-    said = review_change(office.signed(proposal, "carol"), office.memory, at=office.now)
+    org = OrgFromPolicyFile()
+    org.block("carol", "dan rita")
+    proposal = org.wish(unblock=names("carol"))
+    check_change(proposal, org.memory, at=org.now)
+    said = review_change(org.signed(proposal, "carol"), org.memory, at=org.now)
     assert {(difference.text, difference.weakens) for difference in said.differences} == {
         (f"unblocked: {text}", True) for text in fingerprints("carol carol/witness")
     }
     assert said.warnings == (
         "The key that signed this for carol is blocked. Call carol to confirm that they signed it",
     )
-    office.adopt(office.signed(proposal))
-    assert (office.state.blocked, office.state.policy.revoked_keys) == (frozenset(), ())
-    new_log = draft_log_change(office.state, office.store, origin="acme/2", log_key=key("log"), at=office.now)
-    assert not any(unblocks_of(later.policy) for later in (office.wish(), new_log))
-    assert "unblocks" not in (office.wish().policy.notes or {})
+    org.adopt(org.signed(proposal))
+    assert (org.state.blocked, org.state.policy.revoked_keys) == (frozenset(), ())
+    new_log = draft_log_change(org.state, org.store, origin="acme/2", log_key=key("log"), at=org.now)
+    assert not any(unblocks_of(later.policy) for later in (org.wish(), new_log))
+    assert "unblocks" not in (org.wish().policy.notes or {})
 
 
 def test_only_blocked_keys_are_unblocked_and_a_revocation_takes_precedence() -> None:
-    office = OrgFromPolicyFile()
-    office.grant(SPARE)
-    assert "no such key is blocked" in refusal_of(lambda: office.wish(unblock=names("carol")))
-    office.block("carol", "dan rita")
-    policy = office.wish(unblock=names("carol"), revoke=fingerprints("carol")).policy
+    org = OrgFromPolicyFile()
+    org.grant(SPARE)
+    assert "no such key is blocked" in error_of(lambda: org.wish(unblock=names("carol")))
+    org.block("carol", "dan rita")
+    policy = org.wish(unblock=names("carol"), revoke=fingerprints("carol")).policy
     assert unblocks_of(policy) == key_ids("carol/spare")
     assert {revoked.id for revoked in policy.revoked_keys} == key_ids("carol carol/witness")
 
 
 def test_the_review_warns_of_a_commit_that_can_get_no_bundle_after_the_change() -> None:
-    office = OrgFromPolicyFile()
-    office.release(witness="")
-    new_key = draft_log_change(
-        office.state, office.store, origin="acme/1", log_key=key("log/2"), at=office.now
-    )
-    assert review_change(office.wish(), office.memory, at=office.now).warnings == ()
-    assert review_change(new_key, office.memory, at=office.now).warnings == (
+    org = OrgFromPolicyFile()
+    org.release(witness="")
+    new_key = draft_log_change(org.state, org.store, origin="acme/1", log_key=key("log/2"), at=org.now)
+    assert review_change(org.wish(), org.memory, at=org.now).warnings == ()
+    assert review_change(new_key, org.memory, at=org.now).warnings == (
         "These still need a witness, and can get no bundle after this change: widget@1.0",
     )
 
 
 def test_a_draft_that_would_revoke_the_whole_blocked_root_suggests_unblocking() -> None:
-    office = OrgFromPolicyFile()
+    org = OrgFromPolicyFile()
     for member in "alice", "bob", "carol":
-        office.block(member, "dan rita")
+        org.block(member, "dan rita")
     with pytest.raises(PolicyError) as refused:
-        office.wish()
+        org.wish()
     assert "policy edit --unblock NAME" in refused.value.next_step

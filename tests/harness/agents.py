@@ -25,51 +25,51 @@ from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.harness.keys import secret
 
 
-def recent_office(**changes: Any) -> InMemoryOrg:
+def recent_org(**changes: Any) -> InMemoryOrg:
     """Agents read the real clock, so this one was founded some hours ago."""
     return InMemoryOrg(at=datetime.now(UTC).replace(microsecond=0) - 5 * HOUR, **changes)
 
 
-def branch_of(office: InMemoryOrg) -> InMemoryOrg:
+def branch_of(org: InMemoryOrg) -> InMemoryOrg:
     """Return a second coordinator with the same past and the same key."""
-    other, (first, *rest) = copy(office), (each.entry for each in office.store.entries)
+    other, (first, *rest) = copy(org), (each.entry for each in org.store.entries)
     other.store = MemoryStore()
-    other.state = begin(first, other.store, pinned=None, at=office.now)
+    other.state = begin(first, other.store, pinned=None, at=org.now)
     for entry in rest:
-        other.state = advance(other.state, entry, other.store, at=office.now)
+        other.state = advance(other.state, entry, other.store, at=org.now)
     return other
 
 
 class FakeTransport:
-    """A coordinator.  A test changes its fields, or puts another office behind it."""
+    """A coordinator.  A test changes its fields, or puts another org behind it."""
 
-    def __init__(self, office: InMemoryOrg) -> None:
-        self.office, self.page_entries = office, 4
+    def __init__(self, org: InMemoryOrg) -> None:
+        self.org, self.page_entries = org, 4
         self.calls: list[str] = []
         self.cosigned: list[bytes] = []
         self.attachments: dict[str, Attachment] = {}
         self.proposals: list[Proposal] = []
         self.is_down = False
         self.change_page: Callable[[LogPage], LogPage] = lambda page: page
-        self.take: Callable[[Envelope], object] = lambda envelope: self.office.submit(envelope)
+        self.take: Callable[[Envelope], object] = lambda envelope: self.org.submit(envelope)
         self._finished: list[tuple[str, int, int, bytes]] = []
 
     def start_new_log(self) -> None:
-        state, number = self.office.state, len(self._finished) + 2
-        self._finished.append((state.policy.log.origin, state.first, state.size, self.office.checkpoint()))
-        self.office.change(log=witnessed_log(origin=f"log.acme.example/{number}", by=f"log/{number}"))
-        self.office.log_key = f"log/{number}"
+        state, number = self.org.state, len(self._finished) + 2
+        self._finished.append((state.policy.log.origin, state.first, state.size, self.org.checkpoint()))
+        self.org.change(log=witnessed_log(origin=f"log.acme.example/{number}", by=f"log/{number}"))
+        self.org.log_key = f"log/{number}"
 
     def read_log(self, origin: str | None, start: int, *, wait_seconds: float = 0) -> LogPage:
         self._count("wait" if wait_seconds else "read")
-        state = self.office.state
-        logs = [*self._finished, (state.policy.log.origin, state.first, state.size, self.office.checkpoint())]
+        state = self.org.state
+        logs = [*self._finished, (state.policy.log.origin, state.first, state.size, self.org.checkpoint())]
         origins = [each[0] for each in logs]
         number = origins.index(origin) if origin in origins else 0 if origin is None else len(logs) - 1
         if number + 1 < len(logs) and start >= logs[number][2] - logs[number][1]:
             number, start = number + 1, 0
         origin, first, end, checkpoint = logs[number]
-        entries = [each.entry.data for each in self.office.store.entries[first:end]]
+        entries = [each.entry.data for each in self.org.store.entries[first:end]]
         is_end = start + self.page_entries >= len(entries)
         page = LogPage(
             origin=origin,
@@ -90,8 +90,8 @@ class FakeTransport:
         self._count("cosign")
         if note.count("\N{EM DASH}".encode()) > 1:
             self.cosigned.append(note)
-        self.office.now = max(self.office.now, datetime.now(UTC).replace(microsecond=0))
-        with self.office.step() as step:
+        self.org.now = max(self.org.now, datetime.now(UTC).replace(microsecond=0))
+        with self.org.step() as step:
             step.cosign(note)
 
     def get_attachments(self, digests: Collection[str]) -> Mapping[str, Attachment]:
@@ -103,12 +103,12 @@ class FakeTransport:
 
     def get_pending(self) -> PendingPolicyChanges:
         self._count("pending")
-        return PendingPolicyChanges(proposals=tuple(self.proposals), enrolments=(), invited=())
+        return PendingPolicyChanges(proposals=tuple(self.proposals), enrollments=(), invited=())
 
     def put_proposal(self, proposal: Proposal) -> None:
         self.proposals.append(proposal)
 
-    def enroll(self, _enrolment: Envelope) -> None:
+    def enroll(self, _enrollment: Envelope) -> None:
         self._count("enroll")
 
     def call_add_on(self, add_on: str, message: bytes, *, wait_seconds: float = 0) -> bytes:  # noqa: ARG002
@@ -131,22 +131,22 @@ def write_key(path: Path, label: str) -> Path:
 
 
 class AgentFactory:
-    """The homes of an office's people.  Each call of ``open`` is one more process."""
+    """The homes of an org's people.  Each call of ``open`` is one more process."""
 
-    def __init__(self, folder: Path, stack: ExitStack, **changes: Any) -> None:
-        self.link = FakeTransport(recent_office(**changes))
-        self._folder, self._stack = folder, stack
+    def __init__(self, directory: Path, stack: ExitStack, **changes: Any) -> None:
+        self.link = FakeTransport(recent_org(**changes))
+        self._directory, self._stack = directory, stack
 
     @property
-    def office(self) -> InMemoryOrg:
-        return self.link.office
+    def org(self) -> InMemoryOrg:
+        return self.link.org
 
     def home(self, name: str) -> AgentHome:
-        home = AgentHome.find(str(self._folder / name))
+        home = AgentHome.find(str(self._directory / name))
         if not home.has_joined:
-            home.make_folder()
-            key = write_key(home.folder / "signing.key", name)
-            agent_key = write_key(home.folder / "agent.key", f"{name}/witness")
+            home.make_directory()
+            key = write_key(home.directory / "signing.key", name)
+            agent_key = write_key(home.directory / "agent.key", f"{name}/witness")
             home.write_settings(
                 AgentSettings(
                     name=name,
@@ -156,7 +156,7 @@ class AgentFactory:
                     agent_key=agent_key,
                 )
             )
-            home.write_trust(self.office.trust)
+            home.write_trust(self.org.trust)
         return home
 
     def open(self, name: str, link: Transport | None = None) -> Agent:
@@ -169,15 +169,15 @@ class AgentFactory:
 
 
 @contextmanager
-def open_laptops(folder: Path, **changes: Any) -> Iterator[AgentFactory]:
+def open_laptops(directory: Path, **changes: Any) -> Iterator[AgentFactory]:
     with ExitStack() as stack:
-        yield AgentFactory(folder, stack, **changes)
+        yield AgentFactory(directory, stack, **changes)
 
 
 def code_of(action: Callable[[], object]) -> str | None:
     """Return the code with which an action is refused."""
     try:
         action()
-    except QuorumsealError as refusal:
-        return refusal.code
+    except QuorumsealError as error:
+        return error.code
     return None

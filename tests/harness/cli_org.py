@@ -27,19 +27,19 @@ Typed = str | Callable[[], str]
 class PublishingTransport(FakeTransport):
     """It reads the real clock, and serves bundles."""
 
-    def __init__(self, office: InMemoryOrg) -> None:
-        super().__init__(office)
+    def __init__(self, org: InMemoryOrg) -> None:
+        super().__init__(org)
         self.take = self.take_now
         self.change_published: Callable[[PublishedRelease], PublishedRelease] = lambda published: published
 
     def take_now(self, envelope: Envelope) -> None:
-        self.office.now = max(self.office.now, datetime.now(UTC).replace(microsecond=0))
-        self.office.submit(envelope)
+        self.org.now = max(self.org.now, datetime.now(UTC).replace(microsecond=0))
+        self.org.submit(envelope)
 
     def get_published(self, request: str | None) -> PublishedRelease:
-        bundle = self.office.bundle(load_case(self.office.store, request).request) if request else b""
+        bundle = self.org.bundle(load_case(self.org.store, request).request) if request else b""
         honest = PublishedRelease(
-            bundle_name="../evil", bundle=bundle, status=self.office.status_file(), places=()
+            bundle_name="../evil", bundle=bundle, status=self.org.status_file(), places=()
         )
         return self.change_published(honest)
 
@@ -60,29 +60,29 @@ class _Keyboard:
 
 
 class CliOrg:
-    """All work in one folder, which has widget 1.0's file."""
+    """All work in one directory, which has widget 1.0's file."""
 
     def __init__(
         self,
         laptops: AgentFactory,
-        folder: Path,
+        directory: Path,
         patch: pytest.MonkeyPatch,
         capture: pytest.CaptureFixture[str],
     ) -> None:
-        self.laptops, self.folder, self._patch, self._capture = laptops, folder, patch, capture
-        self.link = laptops.link = PublishingTransport(laptops.office)
-        folder.mkdir()
+        self.laptops, self.directory, self._patch, self._capture = laptops, directory, patch, capture
+        self.link = laptops.link = PublishingTransport(laptops.org)
+        directory.mkdir()
         self.build(GOOD)
-        patch.chdir(folder)
+        patch.chdir(directory)
         patch.setattr("quorumseal.wire.grpc_client.connect", lambda *_, **__: self.link)
 
     @property
-    def office(self) -> InMemoryOrg:
-        return self.link.office
+    def org(self) -> InMemoryOrg:
+        return self.link.org
 
     def build(self, content: bytes, name: str = ARTIFACT) -> None:
-        (self.folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (self.folder / name).write_bytes(content)
+        (self.directory / name).parent.mkdir(parents=True, exist_ok=True)
+        (self.directory / name).write_bytes(content)
 
     def run(self, who: str, line: str, *typed: Typed, ends: int = 0) -> CommandResult:
         """Run ``quorumseal LINE``, at a terminal if anything is typed."""
@@ -90,7 +90,7 @@ class CliOrg:
         keyboard = _Keyboard(list(typed), theirs)
         try:
             with self._patch.context() as patch:
-                patch.setenv("QUORUMSEAL_HOME", str(self.laptops.home(who).folder))
+                patch.setenv("QUORUMSEAL_HOME", str(self.laptops.home(who).directory))
                 patch.setattr("sys.stdin", keyboard)
                 answer = CommandResult(main(shlex.split(line)), *self._capture.readouterr())
         finally:
@@ -115,10 +115,10 @@ class CliOrg:
         self, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
     ) -> Request:
         """Log a request that no honest coordinator would take."""
-        return self.office.force_request(by, action, version, **changes)
+        return self.org.force_request(by, action, version, **changes)
 
     def cases(self, version: str = "1.0") -> list[CeremonyState]:
-        return cases_of(self.office.store, "widget", version)
+        return cases_of(self.org.store, "widget", version)
 
     def signers(self, version: str = "1.0") -> list[str]:
         """Return who decided on the last request."""

@@ -28,7 +28,7 @@ The ``user`` option of ``subprocess`` would make it call ``fork``, which is unsa
 
 
 def find_postgresql_programs() -> Path | None:
-    """Return the folder of the newest server's programs.  Debian keeps them off the PATH."""
+    """Return the directory of the newest server's programs.  Debian keeps them off the PATH."""
     installed = sorted(
         Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: float(path.parts[-3])
     )
@@ -46,8 +46,8 @@ def is_listening(port: int) -> bool:
 
 
 @contextmanager
-def server_folder() -> Iterator[Path]:
-    """Yield a temporary folder in which the servers' user may write."""
+def server_directory() -> Iterator[Path]:
+    """Yield a temporary directory in which the servers' user may write."""
     with TemporaryDirectory(prefix="quorumseal-") as name:
         if AS_SERVER_USER:
             shutil.chown(name, "postgres")
@@ -57,8 +57,8 @@ def server_folder() -> Iterator[Path]:
 class Cluster:
     """Whichever server is the primary listens on one fixed port, as if behind a proxy."""
 
-    def __init__(self, folder: Path, programs: Path) -> None:
-        self._folder, self._programs, self._port = folder, programs, free_port()
+    def __init__(self, directory: Path, programs: Path) -> None:
+        self._directory, self._programs, self._port = directory, programs, free_port()
         self._names = (f"server-{number}" for number in count())
         self._running: set[str] = set()
         self._sessions = ExitStack()
@@ -86,7 +86,7 @@ class Cluster:
         self.query("ALTER SYSTEM SET synchronous_standby_names = '*'")
         self.query("SELECT pg_reload_conf()")
         eventually(lambda: self.query("SELECT sync_state FROM pg_stat_replication") == "sync")
-        with (self._folder / self._replica / "postgresql.auto.conf").open("a") as settings:
+        with (self._directory / self._replica / "postgresql.auto.conf").open("a") as settings:
             settings.write("synchronous_standby_names = '*'\n")
 
     def take_base_backup(self) -> str:
@@ -103,7 +103,7 @@ class Cluster:
 
     def add_replica(self) -> None:
         self._replica = self.take_base_backup()
-        (self._folder / self._replica / "standby.signal").touch()
+        (self._directory / self._replica / "standby.signal").touch()
         self._start(self._replica, free_port(), f"-c primary_conninfo={self.url}")
         eventually(lambda: self.query("SELECT state FROM pg_stat_replication") == "streaming")
 
@@ -124,7 +124,7 @@ class Cluster:
     def promote_copy(self) -> int:
         """Start a second primary, while the first one keeps running with its replica.  Return its port."""
         name, port = self.take_base_backup(), free_port()
-        (self._folder / name / "standby.signal").touch()
+        (self._directory / name / "standby.signal").touch()
         self._start(name, port, "-c synchronous_standby_names=")
         self._run("pg_ctl", "promote", "--pgdata", name)
         return port
@@ -133,7 +133,7 @@ class Cluster:
         """Replace all servers by a point-in-time recovery to the end of this base backup."""
         self.stop()
         self._primary = base_backup
-        (self._folder / base_backup / "recovery.signal").touch()
+        (self._directory / base_backup / "recovery.signal").touch()
         self._start(base_backup, self._port, "-c restore_command=false")
         eventually(lambda: self.query("SELECT pg_is_in_recovery()") == "f")
         self.add_replica()
@@ -144,7 +144,7 @@ class Cluster:
         self._sessions.close()
 
     def _start(self, name: str, port: int, options: str = "") -> None:
-        options = f"-h 127.0.0.1 -p {port} -k {self._folder} -c shared_buffers=8MB {options}"
+        options = f"-h 127.0.0.1 -p {port} -k {self._directory} -c shared_buffers=8MB {options}"
         self._run("pg_ctl", "start", "--pgdata", name, "--log", f"{name}.log", "--options", options)
         self._running.add(name)
 
@@ -154,7 +154,7 @@ class Cluster:
 
     def _run(self, program: str, *arguments: str) -> str:
         command = [*AS_SERVER_USER, str(self._programs / program), *arguments]
-        return subprocess.check_output(command, cwd=self._folder, text=True)
+        return subprocess.check_output(command, cwd=self._directory, text=True)
 
 
 @contextmanager
@@ -163,8 +163,8 @@ def running_cluster() -> Iterator[Cluster]:
     programs = find_postgresql_programs()
     if programs is None or "QUORUMSEAL_TEST_POSTGRESQL" not in os.environ:
         pytest.skip("failovers, for want of scripts/with-postgresql")
-    with server_folder() as folder:
-        cluster = Cluster(folder, programs)
+    with server_directory() as directory:
+        cluster = Cluster(directory, programs)
         try:
             cluster.start()
             yield cluster
@@ -177,17 +177,17 @@ def running_pooler(server_port: int, mode: str = "transaction") -> Iterator[int]
     """Yield the port of a PgBouncer that rotates among its sessions (round robin)."""
     program = shutil.which("pgbouncer") or pytest.skip("connection pooling, for want of pgbouncer")
     port = free_port()
-    with server_folder() as folder:
-        (folder / "users").write_text('"quorumseal" ""\n')
-        (folder / "pgbouncer.ini").write_text(
+    with server_directory() as directory:
+        (directory / "users").write_text('"quorumseal" ""\n')
+        (directory / "pgbouncer.ini").write_text(
             f"[databases]\n* = host=127.0.0.1 port={server_port}\n"
             f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {port}\nunix_socket_dir =\n"
             "auth_type = trust\nauth_file = users\nserver_login_retry = 1\n"
             f"pool_mode = {mode}\nserver_round_robin = 1\ndefault_pool_size = 30\n"
         )
-        # The program may be in a folder that only root can enter, so it starts as root and changes its user.
+        # The program may be in a directory that only root can enter, so it starts as root and changes its user.
         user = ["--user=postgres"] if AS_SERVER_USER else []
-        with subprocess.Popen([program, "--quiet", *user, "pgbouncer.ini"], cwd=folder) as pooler:
+        with subprocess.Popen([program, "--quiet", *user, "pgbouncer.ini"], cwd=directory) as pooler:
             try:
                 eventually(lambda: pooler.poll() is not None or is_listening(port))
                 assert pooler.returncode is None, "PgBouncer did not start"

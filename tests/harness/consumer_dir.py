@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A consumer's folder, and the command run in it."""
+"""A consumer's directory, and the command run in it."""
 
 import io
 import shlex
@@ -17,8 +17,8 @@ from tests.harness.process_org import CommandResult
 BUNDLE: Final = "widget@1.0.quorumseal.json"
 
 
-def run(folder: Path, *words: str) -> CommandResult:
-    with chdir(folder), redirect_stdout(io.StringIO()) as out, redirect_stderr(io.StringIO()) as err:
+def run(directory: Path, *words: str) -> CommandResult:
+    with chdir(directory), redirect_stdout(io.StringIO()) as out, redirect_stderr(io.StringIO()) as err:
         code = main(words)
     return CommandResult(code, out.getvalue(), err.getvalue())
 
@@ -26,15 +26,15 @@ def run(folder: Path, *words: str) -> CommandResult:
 class ConsumerDir:
     """It begins with widget 1.0, its bundle and acme's trust file.  Commands run at acme's time."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder, self.acme = folder, ExampleOrg()
+    def __init__(self, directory: Path) -> None:
+        self.directory, self.acme = directory, ExampleOrg()
         self.bundle = self.acme.release()
         self.put(BUNDLE, self.bundle)
         self.put(ARTIFACT, GOOD)
         self.trust()
 
     def put(self, name: str, data: bytes) -> Path:
-        path = self.folder / name
+        path = self.directory / name
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(data)
         return path
@@ -43,13 +43,13 @@ class ConsumerDir:
         self.put("trust.json", write_file(replace(self.acme.trust, **changes)))
 
     def run(self, line: str) -> CommandResult:
-        return run(self.folder, *shlex.split(line), "--at", self.acme.now.isoformat())
+        return run(self.directory, *shlex.split(line), "--at", self.acme.now.isoformat())
 
     def verify(self, line: str = ARTIFACT) -> CommandResult:
         return self.run(f"verify {line} --trust trust.json")
 
     def answer(self, line: str = ARTIFACT) -> tuple[int, str | None]:
-        """Return the exit code and the refusal's code."""
+        """Return the exit code and the error's code."""
         ran = self.verify(f"{line} --json")
         assert ran.json["verified"] is (ran.exit == 0)
         return ran.exit, ran.json.get("code")

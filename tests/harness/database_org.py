@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An office whose every step also goes through a real writer, on a real database."""
+"""An org whose every step also goes through a real writer, on a real database."""
 
 import time
 from collections.abc import Callable, Iterator
@@ -40,11 +40,11 @@ def refuses(code: str, match: str | None = None) -> Iterator[None]:
 
 
 class DatabaseOrg(InMemoryOrg):
-    """The office's store in memory says what the database must have."""
+    """The org's store in memory says what the database must have."""
 
-    def __init__(self, database: str, folder: Path, **changes: Any) -> None:
+    def __init__(self, database: str, directory: Path, **changes: Any) -> None:
         super().__init__(**changes)
-        self.database, self.mark, self.keys = database, folder / "mark", ["log"]
+        self.database, self.mark, self.keys = database, directory / "mark", ["log"]
         self.clock_error = timedelta(0)
         self._started: list[Writer] = []
         self._writers: list[Writer] = []
@@ -56,7 +56,7 @@ class DatabaseOrg(InMemoryOrg):
     def start(self, *, agreed: bool = True, has_mark: bool = True) -> Writer:
         """Start one more coordinator."""
         clock = _DeskClock(lambda: self.now + self.clock_error, lambda: self.now.timestamp())
-        clock.desk = self
+        clock.db_org = self
         if agreed:
             clock.record_agreement()
         storage = Storage(self.database, "acme", create=True)
@@ -119,9 +119,9 @@ class DatabaseOrg(InMemoryOrg):
 
 
 class _DeskClock(LogClock):
-    """In this office days pass in an instant, and the database's clock goes along."""
+    """In this org days pass in an instant, and the database's clock goes along."""
 
-    desk: DatabaseOrg
+    db_org: DatabaseOrg
 
     def compare_with_database(self, _: object) -> None:
-        super().compare_with_database(lambda: self.desk.now)
+        super().compare_with_database(lambda: self.db_org.now)

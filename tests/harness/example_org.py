@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The example organisation: four approve a release, four of six govern, and two of three witness."""
+"""The example organization: four approve a release, four of six govern, and two of three witness."""
 
 from typing import Any, Final
 
@@ -109,7 +109,7 @@ class ExampleOrg:
         return [each.look(self.log, self.now) for each in self.witnesses]
 
     def outcomes(self) -> tuple[Outcome, ...]:
-        assert self._reader.look(self.log.fork(), self.now), self._reader.refusal
+        assert self._reader.look(self.log.fork(), self.now), self._reader.error
         assert self._reader.ledger is not None
         return self._reader.ledger.outcomes
 

@@ -20,18 +20,18 @@ def set_clock(team: ProcessOrg, off: timedelta) -> None:
 
     Those that run already notice within a second.
     """
-    folder = team.machine("clock")
-    (folder / "next").write_text(f"{int(off.total_seconds()):+}\n")
-    (folder / "next").replace(folder / "off")
+    directory = team.machine("clock")
+    (directory / "next").write_text(f"{int(off.total_seconds()):+}\n")
+    (directory / "next").replace(directory / "off")
     if "LD_PRELOAD" in team.environment:
         return
     faketime = shutil.which("faketime") or pytest.skip("another clock, for want of faketime")
     library = subprocess.check_output([faketime, "-m", "-f", "+0", "printenv", "LD_PRELOAD"], text=True)
-    (folder / "sitecustomize.py").write_text(_SLEEP)
+    (directory / "sitecustomize.py").write_text(_SLEEP)
     team.environment |= {
-        "PYTHONPATH": os.pathsep.join(filter(None, [str(folder), os.environ.get("PYTHONPATH")])),
+        "PYTHONPATH": os.pathsep.join(filter(None, [str(directory), os.environ.get("PYTHONPATH")])),
         "LD_PRELOAD": library.strip(),
-        "FAKETIME_TIMESTAMP_FILE": str(folder / "off"),
+        "FAKETIME_TIMESTAMP_FILE": str(directory / "off"),
         "FAKETIME_CACHE_DURATION": "1",
         "FAKETIME_DONT_FAKE_MONOTONIC": "1",
     }

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Commands start as forks of a process that has imported them all: importing is most of a command's time.
 
-Each is still a process of its own and a child of the test, with its own folder, environment and pipes.
+Each is still a process of its own and a child of the test, with its own directory, environment and pipes.
 """
 
 import atexit
@@ -40,8 +40,8 @@ class ForkedProcess(subprocess.Popen[str]):
     """``python -m quorumseal …``.  Only its start differs from a ``Popen``'s."""
 
     def _execute_child(self, *given: Any) -> None:
-        words, folder, environment, pipes = given[0], given[5], given[6], given[10:16]
-        order = json.dumps([words[3:], str(folder), environment]).encode()
+        words, directory, environment, pipes = given[0], given[5], given[6], given[10:16]
+        order = json.dumps([words[3:], str(directory), environment]).encode()
         prctl = ctypes.CDLL(None).prctl
         with _ONE_AT_A_TIME:
             origin = _origin()
@@ -95,7 +95,7 @@ def _serve() -> None:
 
 
 def _become(
-    words: list[str], folder: str, environment: dict[str, str], *, streams: list[int], others: list[int]
+    words: list[str], directory: str, environment: dict[str, str], *, streams: list[int], others: list[int]
 ) -> NoReturn:
     try:
         for number, stream in enumerate(streams):
@@ -105,7 +105,7 @@ def _become(
         sys.stdin = open(0, closefd=False)  # noqa: SIM115
         sys.stdout = open(1, "w", closefd=False)  # noqa: SIM115
         sys.stderr = open(2, "w", buffering=1, errors="backslashreplace", closefd=False)  # noqa: SIM115
-        os.chdir(folder)
+        os.chdir(directory)
         os.environ.update({**environment, **os.environ})  # importing has set some
         sys.argv[1:] = words
         runpy.run_module("quorumseal", run_name="__main__")

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A coordinator in this process, on loopback and the real clock, with the people of ``office``."""
+"""A coordinator in this process, on loopback and the real clock, with the people of ``org``."""
 
 from collections.abc import Callable
 from contextlib import ExitStack, closing
@@ -32,7 +32,7 @@ from quorumseal.rules.notes import KeyBlock, RequestNotes
 from quorumseal.rules.proposals import Enrollment, Proposal
 from quorumseal.rules.state import LogState
 from quorumseal.wire.auth_tokens import CALL_HEADER, AuthToken
-from quorumseal.wire.errors import REFUSAL_TRAILER
+from quorumseal.wire.errors import ERROR_TRAILER
 from quorumseal.wire.grpc_client import connect
 from quorumseal.wire.invitations import SERVER_NAME, Invitation, certificate_fingerprint
 from quorumseal.wire.messages import SERVICE
@@ -50,7 +50,7 @@ def now() -> datetime:
     return cut_to_milliseconds(datetime.now(UTC))
 
 
-def refusal_of(call: Callable[..., object], *arguments: Any, **named: Any) -> QuorumsealError:
+def error_of(call: Callable[..., object], *arguments: Any, **named: Any) -> QuorumsealError:
     with pytest.raises(QuorumsealError) as raised:
         call(*arguments, **named)
     return raised.value
@@ -163,19 +163,19 @@ def token_of(name: str, *, organisation: str = "acme", at: datetime | None = Non
 def ask_raw(
     served: GrpcOrg, method: str, message: bytes, token: tuple[tuple[str, str], ...] | None = None
 ) -> bytes:
-    """Send any bytes, as dan unless a token is given; raise the refusal as the coordinator has sent it."""
+    """Send any bytes, as dan unless a token is given; raise the error as the coordinator has sent it."""
     call: Any = served.channel().unary_unary(f"/{SERVICE}/{method}")
     try:
         answer: bytes = call(message, 30, token_of("dan") if token is None else token)
     except grpc.RpcError as error:
         trailers: Any = error.trailing_metadata()
-        code = wire.Refusal.FromString(dict(trailers).get(REFUSAL_TRAILER, b"")).code
+        code = wire.Refusal.FromString(dict(trailers).get(ERROR_TRAILER, b"")).code
         raise QuorumsealError(code, status=error.code().name) from None
     return answer
 
 
-def enrolment_of(label: str, voucher: PrivateKey, **changes: str | None) -> Envelope:
-    """Return the enrolment of a key such as ``erin/2``, with its agent's.  Other keys go by label, too."""
+def enrollment_of(label: str, voucher: PrivateKey, **changes: str | None) -> Envelope:
+    """Return the enrollment of a key such as ``erin/2``, with its agent's.  Other keys go by label, too."""
     labels = {"key": changes.pop("key", label), "agent_key": changes.pop("agent_key", f"{label}/witness")}
     keys = {field: secret(each) for field, each in labels.items() if each} | {"voucher": voucher}
     fields: dict[str, Any] = {field: Key.of(each.public) for field, each in keys.items()}

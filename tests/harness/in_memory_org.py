@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An organisation whose log an honest coordinator writes: ``CoordinatorStateMachine``, into a ``MemoryStore``.
+"""An organization whose log an honest coordinator writes: ``CoordinatorStateMachine``, into a ``MemoryStore``.
 
 alice and bob are engineers, carol and dan are in security, rita only asks, and ci asks for people.  A release
 needs one of each role; two of alice, bob and carol govern; one of them witnesses.  ``alice`` signs with
@@ -59,7 +59,7 @@ ROOT: Final = Root(
     quorum=(need("root", 2),),
     signers=tuple(signer(each, "root") for each in FOUNDERS.split()),
 )
-TERMS: Final = PolicySettings(
+SETTINGS: Final = PolicySettings(
     agents=tuple(
         AgentKey(name=each, key=key(f"{each}/witness"))
         for each in ("alice", "bob", "carol", "dan", "rita", "ci")
@@ -98,7 +98,7 @@ POLICY: Final = Policy(
     log=witnessed_log(),
     revoked_keys=(),
     release_keys=(),
-    notes=TERMS.to_json(),
+    notes=SETTINGS.to_json(),
 )
 
 
@@ -137,8 +137,8 @@ class InMemoryOrg:
         )
 
     @property
-    def terms(self) -> PolicySettings:
-        return require_readable(self.state.terms)
+    def settings(self) -> PolicySettings:
+        return require_readable(self.state.settings)
 
     @contextmanager
     def step(self) -> Iterator[CoordinatorStateMachine]:
@@ -201,7 +201,7 @@ class InMemoryOrg:
         """Ask, approve, sit out a veto window, and witness; also for the other actions."""
         asked = self.approve(self.ask("rita", action, version, **changes), by)
         if asked.digest in self.state.open:
-            self.wait(self.terms.veto_window)
+            self.wait(self.settings.veto_window)
         self.look(witness)
         return asked
 

@@ -61,7 +61,7 @@ class FakeOidcIssuer:
             workflow=WORKFLOWS[self.forge],
         )
 
-    def terms(self, person: str = "rita", machine: str = "pipelines") -> PolicySettings:
+    def settings(self, person: str = "rita", machine: str = "pipelines") -> PolicySettings:
         account = CiAccount(host=f"{self.forge}.com", name=person, number=ACCOUNT)
         return PolicySettings(jobs=(self.job(machine=machine),), accounts=(account,))
 

@@ -11,7 +11,7 @@ from coordinator.server.settings import CoordinatorSettings, DataDirectory, read
 from coordinator.storage.engines import Engines
 from coordinator.storage.location import remember_location
 from quorumseal.proofs.strict_json.values import cut_to_milliseconds
-from quorumseal.wire.transfer_files import Item, write_parcel
+from quorumseal.wire.transfer_files import Item, write_transfer_file
 from quorumseal.wire.transport import LogPage
 from tests.harness.agents import write_key
 from tests.harness.consumer_dir import run
@@ -20,11 +20,11 @@ from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.process_org import CommandResult
 
 THREE: Final = "--product widget --signer alice=engineering --signer bob=security --signer carol=release"
-FOLDER: Final = Path("quorumseal-coordinator")
+DIRECTORY: Final = Path("quorumseal-coordinator")
 
 
 def type_in(line: str, *, ends: int | None = 0) -> CommandResult:
-    """Run ``quorumseal LINE`` in the present folder."""
+    """Run ``quorumseal LINE`` in the present directory."""
     answer = run(Path(), *shlex.split(line))
     assert ends in (None, answer.exit), answer.text
     return answer
@@ -36,40 +36,40 @@ def set_up(options: str = "", organisation: str = "acme") -> CoordinatorSettings
 
 
 def settings() -> CoordinatorSettings:
-    return read_settings(DataDirectory(path=FOLDER))
+    return read_settings(DataDirectory(path=DIRECTORY))
 
 
 def add_setting(line: str) -> None:
-    with (FOLDER / "coordinator.toml").open("a") as file:
+    with (DIRECTORY / "coordinator.toml").open("a") as file:
         file.write(f"{line}\n")
 
 
-def office_of_yesterday() -> InMemoryOrg:
-    office = InMemoryOrg(at=cut_to_milliseconds(datetime.now(UTC)) - DAY)
-    office.release()
-    return office
+def org_of_yesterday() -> InMemoryOrg:
+    org = InMemoryOrg(at=cut_to_milliseconds(datetime.now(UTC)) - DAY)
+    org.release()
+    return org
 
 
-def log_of(office: InMemoryOrg) -> list[Item]:
-    entries, origin = tuple(each.entry.data for each in office.store.entries), office.state.policy.log.origin
-    return [LogPage(origin=origin, start=0, entries=entries, checkpoint=office.checkpoint(), is_last=True)]
+def log_of(org: InMemoryOrg) -> list[Item]:
+    entries, origin = tuple(each.entry.data for each in org.store.entries), org.state.policy.log.origin
+    return [LogPage(origin=origin, start=0, entries=entries, checkpoint=org.checkpoint(), is_last=True)]
 
 
-def copy_log(office: InMemoryOrg, name: str) -> str:
+def copy_log(org: InMemoryOrg, name: str) -> str:
     """Write what ``fetch --log`` would."""
-    write_parcel(name, log_of(office))
+    write_transfer_file(name, log_of(org))
     return name
 
 
 def set_up_founded(options: str = "") -> InMemoryOrg:
-    """Make the folder of a coordinator that has an office's log, and its key."""
+    """Make the directory of a coordinator that has an org's log, and its key."""
     set_up(options)
-    office = office_of_yesterday()
-    (FOLDER / "log.key").unlink()
-    write_key(FOLDER / "log.key", "log")
-    type_in(f"coordinator restore {copy_log(office, 'first.transfer')}")
+    org = org_of_yesterday()
+    (DIRECTORY / "log.key").unlink()
+    write_key(DIRECTORY / "log.key", "log")
+    type_in(f"coordinator restore {copy_log(org, 'first.transfer')}")
     vouch_for(settings().database)
-    return office
+    return org
 
 
 def vouch_for(database: Path | str) -> None:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An office whose people attach findings and reasons, as agents do."""
+"""An org whose people attach findings and reasons, as agents do."""
 
 from typing import Any
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A coordinator and its people as real processes, each with a folder of their own, as on separate machines.
+"""A coordinator and its people as real processes, each with a directory of their own, as on separate machines.
 
 It imports nothing of the product: stories use only commands, files and ``--json``.
 """
@@ -43,7 +43,7 @@ class CommandResult:
 
     @property
     def code(self) -> str | None:
-        """That of its refusal."""
+        """That of its error."""
         found = re.search(r"\[([a-z_]+\.[a-z_]+)\]\s*(quorumseal .*\s*)?\Z", self.err)
         return found[1] if found else None
 
@@ -57,8 +57,8 @@ def free_address() -> str:
 class ProcessOrg:
     """Machines are named after their people; ``carol-new`` would be another one."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder, self.address = folder, free_address()
+    def __init__(self, directory: Path) -> None:
+        self.directory, self.address = directory, free_address()
         self.environment: dict[str, str] = {}
         """Added for each process that starts from now on."""
         self.forks = not os.environ.get("QUORUMSEAL_DEEP")
@@ -67,20 +67,20 @@ class ProcessOrg:
         self._coordinators: dict[str, subprocess.Popen[str]] = {}
 
     def machine(self, name: str) -> Path:
-        """Return the folder that is both its ``~`` and where its commands run."""
-        (self.folder / name).mkdir(exist_ok=True)
-        return self.folder / name
+        """Return the directory that is both its ``~`` and where its commands run."""
+        (self.directory / name).mkdir(exist_ok=True)
+        return self.directory / name
 
     def spawn(self, machine: str, line: str, **options: Any) -> subprocess.Popen[str]:
         """Start ``quorumseal LINE``, and do not wait for it."""
-        folder = self.machine(machine)
+        directory = self.machine(machine)
         own = {name: value for name, value in os.environ.items() if not re.match("QUORUMSEAL|SSH|XDG", name)}
         pipes = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
         is_forked = self.forks and can_fork(self.environment) and options.keys() <= pipes.keys()
         process = (ForkedProcess if is_forked else subprocess.Popen)(
             [sys.executable, "-m", "quorumseal", *shlex.split(line)],
-            cwd=folder,
-            env={**own, "HOME": str(folder), **self.environment},
+            cwd=directory,
+            env={**own, "HOME": str(directory), **self.environment},
             text=True,
             **{**pipes, **options},
         )
@@ -150,7 +150,7 @@ class ProcessOrg:
     def build(self, version: str, content: str = "") -> str:
         """Put a build of widget on every machine, and return its name."""
         name = f"widget-{version}.tar.gz"
-        for machine in (each for each in self.folder.iterdir() if each.is_dir()):
+        for machine in (each for each in self.directory.iterdir() if each.is_dir()):
             (machine / name).write_text(content or f"widget {version}\n")
         return name
 
@@ -193,9 +193,9 @@ class ProcessOrg:
 
 
 @contextmanager
-def gather(folder: Path) -> Iterator[ProcessOrg]:
+def gather(directory: Path) -> Iterator[ProcessOrg]:
     """Yield a team that has founded nothing yet, and leave none of its processes behind."""
-    team = ProcessOrg(folder)
+    team = ProcessOrg(directory)
     try:
         yield team
     finally:

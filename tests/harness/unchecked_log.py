@@ -137,14 +137,14 @@ class HonestWitness:
     def __init__(self, laptop: str, pinned: str) -> None:
         self.laptop, self._pinned = laptop, pinned
         self.ledger: WitnessState | None = None
-        self.refusal: str | None = None
+        self.error: str | None = None
         """The code with which it refused its last look."""
 
     def look(self, log: UncheckedLog, at: datetime) -> bool:
         try:
-            self.ledger, self.refusal = self._read(log, at), None
-        except QuorumsealError as refusal:
-            self.refusal = refusal.code
+            self.ledger, self.error = self._read(log, at), None
+        except QuorumsealError as error:
+            self.error = error.code
             return False
         log.cosign(self.laptop, at)
         return True

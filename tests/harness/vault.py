@@ -62,14 +62,14 @@ class VaultServer:
 
 
 @contextmanager
-def running_vault(folder: Path) -> Iterator[VaultServer]:
+def running_vault(directory: Path) -> Iterator[VaultServer]:
     program = shutil.which("vault") or pytest.skip("keys in a service, for want of vault")
-    log, address = folder / "vault.log", free_address()
+    log, address = directory / "vault.log", free_address()
     options = ["-dev-no-store-token", f"-dev-root-token-id={TOKEN}", f"-dev-listen-address={address}"]
     with (
         log.open("w") as written,
         subprocess.Popen(
-            [program, "server", "-dev", *options], stdout=written, stderr=written, cwd=folder
+            [program, "server", "-dev", *options], stdout=written, stderr=written, cwd=directory
         ) as server,
     ):
         try:

@@ -21,10 +21,10 @@ from tests.images.small_image import small_image
 
 
 class ImageHarness:
-    """Its folder has the consumer's trust file."""
+    """Its directory has the consumer's trust file."""
 
-    def __init__(self, served: GrpcOrg, registry: FakeRegistry, folder: Path) -> None:
-        self.served, self.registry, self.folder = served, registry, folder
+    def __init__(self, served: GrpcOrg, registry: FakeRegistry, directory: Path) -> None:
+        self.served, self.registry, self.directory = served, registry, directory
         self.publisher = BundleWriter(served.writer, [])
         self.host = CoordinatorHost(served.writer, self.publisher, Path("coordinator.toml"))
         self.prefix = registry.host
@@ -35,7 +35,7 @@ class ImageHarness:
             max_signed_age=DAY,
             max_witnessed_age=DAY,
         )
-        (folder / "trust.json").write_bytes(write_file(trust))
+        (directory / "trust.json").write_bytes(write_file(trust))
 
     def push(self, tag: str, content: str = "", name: str = "widget") -> tuple[Subject, ...]:
         small_image(content or tag).push(self.registry.repository(name), tag)
@@ -49,8 +49,8 @@ class ImageHarness:
         self.served.approve(asked)
         self.served.witness()
         published = self.host.published(asked.digest)
-        (self.folder / "status.json").write_bytes(published.status)
-        (self.folder / published.bundle_name).write_bytes(published.bundle)
+        (self.directory / "status.json").write_bytes(published.status)
+        (self.directory / published.bundle_name).write_bytes(published.bundle)
         return asked
 
     def work(self) -> list[str]:

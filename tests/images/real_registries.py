@@ -14,16 +14,16 @@ _PATIENCE = 120
 
 
 @contextmanager
-def real_registry(folder: Path) -> Iterator[str]:
-    """Serve an empty one until the end, and say where.  Its log goes into the folder."""
+def real_registry(directory: Path) -> Iterator[str]:
+    """Serve an empty one until the end, and say where.  Its log goes into the directory."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     host = f"127.0.0.1:{port}"
     words = f"olareg serve --addr 127.0.0.1 --port {port} --store-type mem --api-delete".split()
-    with (folder / "registry.log").open("wb") as log:
-        process = subprocess.Popen(words, stdout=log, stderr=log, cwd=folder)
+    with (directory / "registry.log").open("wb") as log:
+        process = subprocess.Popen(words, stdout=log, stderr=log, cwd=directory)
     try:
-        _wait_for(host, process, folder / "registry.log")
+        _wait_for(host, process, directory / "registry.log")
         yield host
     finally:
         process.terminate()

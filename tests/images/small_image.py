@@ -43,16 +43,16 @@ class SmallImage(Frozen):
         registry.manifests |= {("widget", each.digest): each for each in (*self.manifests, self.index)}
         registry.manifests["widget", tag] = self.index
 
-    def write_layout(self, folder: Path) -> Path:
-        """Write it as a folder that other tools push."""
-        (folder / "blobs/sha256").mkdir(parents=True)
+    def write_layout(self, directory: Path) -> Path:
+        """Write it as a directory that other tools push."""
+        (directory / "blobs/sha256").mkdir(parents=True)
         documents = [document.data for document in (*self.manifests, self.index)]
         for data in (*self.blobs, *documents):
-            (folder / "blobs/sha256" / digest_of(data).removeprefix("sha256:")).write_bytes(data)
-        (folder / "oci-layout").write_text('{"imageLayoutVersion": "1.0.0"}')
+            (directory / "blobs/sha256" / digest_of(data).removeprefix("sha256:")).write_bytes(data)
+        (directory / "oci-layout").write_text('{"imageLayoutVersion": "1.0.0"}')
         listed = {"schemaVersion": 2, "manifests": [described(self.index.data, INDEX)]}
-        (folder / "index.json").write_text(json.dumps(listed))
-        return folder
+        (directory / "index.json").write_text(json.dumps(listed))
+        return directory
 
 
 def small_image(

@@ -14,9 +14,9 @@ HOST = "registry.acme.example"
 ALICE = {"auth": b64encode(b"alice:correct:horse").decode()}
 
 
-def _write(folder: Path, **config: object) -> dict[str, str]:
-    (folder / "config.json").write_text(json.dumps(config))
-    return {"DOCKER_CONFIG": str(folder)}
+def _write(directory: Path, **config: object) -> dict[str, str]:
+    (directory / "config.json").write_text(json.dumps(config))
+    return {"DOCKER_CONFIG": str(directory)}
 
 
 def test_a_name_and_its_password_are_found_in_each_place(tmp_path: Path) -> None:
@@ -69,11 +69,11 @@ def test_a_helper_that_does_not_answer_is_named(tmp_path: Path, monkeypatch: pyt
             find_login(HOST, environment=environment)
 
 
-def _helper(folder: Path, monkeypatch: pytest.MonkeyPatch, does: str) -> None:
-    program = folder / "docker-credential-test"
+def _helper(directory: Path, monkeypatch: pytest.MonkeyPatch, does: str) -> None:
+    program = directory / "docker-credential-test"
     program.write_text(f"#!/bin/sh\n{does}\n")
     program.chmod(0o755)
-    monkeypatch.setenv("PATH", f"{folder}:/usr/bin:/bin")
+    monkeypatch.setenv("PATH", f"{directory}:/usr/bin:/bin")
 
 
 @pytest.mark.parametrize(

@@ -193,7 +193,7 @@ def test_a_malformed_token_is_refused(registry: FakeRegistry, answer: Reply) -> 
         _logged_in(registry).fetch_manifest("1.0")
 
 
-def test_an_unknown_challenge_is_a_refusal(registry: FakeRegistry) -> None:
+def test_an_unknown_challenge_is_a_error(registry: FakeRegistry) -> None:
     registry.wants, registry.challenge = "Negotiate x", "Negotiate"
     with refuses("image.login"):
         _logged_in(registry).fetch_manifest("1.0")

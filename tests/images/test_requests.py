@@ -34,7 +34,7 @@ def test_an_image_goes_from_the_request_to_a_command_that_verifies_it(
     for part in ("to release 1 image", address, "widget, linux/arm64", "User: 1000"):
         assert part in shown
     people.run("carol", "approve widget@1.0 --yes")
-    people.office.look()
+    people.org.look()
     fetched = people.run("rita", "fetch widget@1.0")
     assert f"--image {registry.host}/widget@{made.digest}" in fetched.out
     assert "is widget 1.0" in people.paste("rita", fetched).text
@@ -61,7 +61,7 @@ def test_no_option_approves_another_image_than_the_registry_has(
         "1.5": tuple(replace(each, uri=f"{registry.host}/widget:good") for each in good.artifacts),
     }
     for version, artifacts in forged.items():
-        people.office.ask(version=version, artifacts=artifacts)
+        people.org.ask(version=version, artifacts=artifacts)
         line = f"approve widget@{version} --yes --accept-warnings other-bytes,files-missing --reason Because."
         assert people.refused("alice", line).code == "artifact.other"
     assert "cannot be approved" in people.run("alice", "review widget@1.3").text

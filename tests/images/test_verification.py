@@ -23,7 +23,7 @@ Verify = Callable[[str], str]
 
 @pytest.fixture
 def verify(site: ImageHarness, capsys: pytest.CaptureFixture[str]) -> Verify:
-    """It returns the version, or the code of the refusal."""
+    """It returns the version, or the code of the error."""
 
     def run(line: str) -> str:
         main(shlex.split(f"verify --trust trust.json --json --image {site.registry.host}/{line}"))
@@ -120,7 +120,7 @@ def test_a_manifest_lists_images(site: ImageHarness, capsys: pytest.CaptureFixtu
     site.push("1.1")
     site.work()
     listed = [{"type": "container", "image": f"{site.registry.host}/widget:{tag}"} for tag in ("1.0", "1.1")]
-    (site.folder / "list.json").write_text(json.dumps({"artifacts": listed}))
+    (site.directory / "list.json").write_text(json.dumps({"artifacts": listed}))
     assert main(["verify", "--manifest", "list.json", "--trust", "trust.json", "--json"]) == 3
     rows = json.loads(capsys.readouterr().out)["artifacts"]
     assert [(each["verified"], each.get("code")) for each in rows] == [

@@ -29,7 +29,7 @@ STATEMENT: Final = b'{"_type":"https://in-toto.io/Statement/v0.1","predicate":{"
 EVIL_SETTINGS: Final = {"Entrypoint": ["/evil"], "User": "0"}
 
 
-def folder(name: str) -> bytes:
+def directory(name: str) -> bytes:
     return entry(name, kind=DIRTYPE, mode=0o755)
 
 
@@ -38,16 +38,16 @@ def symlink(name: str, target: str) -> bytes:
 
 
 BASE: Final = tar(
-    *map(folder, ("etc", "usr", "usr/bin")),
+    *map(directory, ("etc", "usr", "usr/bin")),
     entry("etc/passwd", "root:x:0:0::/:/bin/sh\napp:x:1000:1000::/:/bin/sh\n"),
     entry("etc/group", "root:x:0:\napp:x:1000:\n"),
     entry("usr/bin/app", "honest"),
     symlink("bin", "usr/bin"),
 )
-EVIL: Final = tar(folder("usr"), folder("usr/bin"), entry("usr/bin/evil", "evil"))
-UNDO: Final = tar(folder("usr"), folder("usr/bin"), entry("usr/bin/.wh.evil"))
-RUN_LINK: Final = tar(folder("run"), folder("var"), symlink("var/run", "../run"))
-KO_DATA: Final = tar(folder("/var/run/ko"), entry("/var/run/ko/data", "data"))
+EVIL: Final = tar(directory("usr"), directory("usr/bin"), entry("usr/bin/evil", "evil"))
+UNDO: Final = tar(directory("usr"), directory("usr/bin"), entry("usr/bin/.wh.evil"))
+RUN_LINK: Final = tar(directory("run"), directory("var"), symlink("var/run", "../run"))
+KO_DATA: Final = tar(directory("/var/run/ko"), entry("/var/run/ko/data", "data"))
 
 
 @dataclass
@@ -206,12 +206,12 @@ def _swap_blobs(draft: ImageDraft) -> None:
 
 
 def _link_layer(draft: ImageDraft) -> None:
-    """A hard link's target is relative to the root of the tar, and a symbolic link's to its own folder."""
-    layer_folder = "1" * 64
+    """A hard link's target is relative to the root of the tar, and a symbolic link's to its own directory."""
+    layer_directory = "1" * 64
     draft.files |= {f"{'2' * 64}.tar": EVIL}
-    draft.last_entries.append(entry(f"{layer_folder}/layer.tar", kind=LNKTYPE, link=f"../{'2' * 64}.tar"))
+    draft.last_entries.append(entry(f"{layer_directory}/layer.tar", kind=LNKTYPE, link=f"../{'2' * 64}.tar"))
     draft.add_layers(EVIL)
-    _save_as_docker(draft, Layers=[*as_docker_manifest(draft)["Layers"][:-1], f"{layer_folder}/layer.tar"])
+    _save_as_docker(draft, Layers=[*as_docker_manifest(draft)["Layers"][:-1], f"{layer_directory}/layer.tar"])
 
 
 def _with_layers(*layers: bytes | LayerDraft) -> Callable[[ImageDraft], object]:
@@ -352,36 +352,36 @@ ATTACKS: Final[dict[str, tuple[Callable[[ImageDraft], object], str]]] = {
         _with_layers(EVIL, tar(entry("bin/evil", "harmless"))),
         "below a link",
     ),
-    "a folder that hides a link": (_with_layers(tar(folder("bin/tools"))), "below a link"),
+    "a directory that hides a link": (_with_layers(tar(directory("bin/tools"))), "below a link"),
     "a link that is used, and then replaced": (
-        _with_layers(tar(entry("bin/app", "evil"), folder("bin"))),
+        _with_layers(tar(entry("bin/app", "evil"), directory("bin"))),
         "below a link",
     ),
-    "ko's folder behind another link": (
+    "ko's directory behind another link": (
         _with_layers(tar(symlink("var/run", "/usr")), KO_DATA),
         "below a link",
     ),
-    "ko's folder over an earlier file": (
+    "ko's directory over an earlier file": (
         _with_layers(RUN_LINK, tar(entry("run/ko/data", "evil")), KO_DATA),
         "below a link",
     ),
     "a file below a link of its own layer": (
         _with_layers(tar(symlink("tools", "usr/bin"), entry("tools/app", "evil"))),
-        "name of a folder",
+        "name of a directory",
     ),
-    "an opaque root folder": (_with_layers(EVIL, tar(entry(".wh..wh..opq")), BASE), "unusual whiteout"),
-    "an attribute that makes a folder opaque": (
+    "an opaque root directory": (_with_layers(EVIL, tar(entry(".wh..wh..opq")), BASE), "unusual whiteout"),
+    "an attribute that makes a directory opaque": (
         _with_layers(
             tar(entry("etc", kind=DIRTYPE, mode=0o755, pax={"SCHILY.xattr.trusted.overlay.opaque": "y"}))
         ),
         "attribute for overlayfs",
     ),
-    "a whiteout of the parent folder": (_with_layers(tar(entry("usr/bin/.wh.."))), "unusual whiteout"),
+    "a whiteout of the parent directory": (_with_layers(tar(entry("usr/bin/.wh.."))), "unusual whiteout"),
     "a whiteout after its file": (
         _with_layers(tar(entry("usr/bin/app", "new"), entry("usr/bin/.wh.app"))),
         "its own files",
     ),
-    "an opaque folder after its files": (
+    "an opaque directory after its files": (
         _with_layers(tar(entry("usr/bin/app", "new"), entry("usr/.wh..wh..opq"))),
         "its own files",
     ),
@@ -425,17 +425,17 @@ def _generate_layer(random: Random) -> LayerDraft:
         parent, _, base = path.rpartition("/")
         parts = path.split("/")
         if random.random() < 0.7:
-            entries += [folder("/".join(parts[:depth])) for depth in range(1, len(parts))]
+            entries += [directory("/".join(parts[:depth])) for depth in range(1, len(parts))]
         name = random.choice(["", "", "./", "/"]) + path
         mode = random.choice([0o644, 0o644, 0o755, 0o4755])
         owner = random.choice([{}, {}, {}, {"uid": "1000", "gid": "50"}])
         kind = random.choices(
-            ["file", "folder", "symlink", "hard link", "whiteout", "opaque"], [8, 2, 4, 1, 3, 2]
+            ["file", "directory", "symlink", "hard link", "whiteout", "opaque"], [8, 2, 4, 1, 3, 2]
         )[0]
         entries.append(
             {
                 "file": entry(name, f"contents {random.getrandbits(32)}", mode=mode, pax=owner),
-                "folder": entry(name, kind=DIRTYPE, mode=random.choice([0o755, 0o700, 0o777]), pax=owner),
+                "directory": entry(name, kind=DIRTYPE, mode=random.choice([0o755, 0o700, 0o777]), pax=owner),
                 "symlink": symlink(name, random.choice(_LINK_TARGETS)),
                 "hard link": entry(name, kind=LNKTYPE, link=files[-1], mode=mode, pax=owner),
                 "whiteout": entry(f"./{parent}/.wh.{base}"),

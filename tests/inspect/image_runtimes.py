@@ -31,16 +31,16 @@ from tests.images.fake_registry import FakeRegistry, small_registry
 _MAX_SECONDS: Final = 60
 _CONTAINERD_SETTINGS: Final = """
 version = 2
-root = "{folder}/data/root"
-state = "{folder}/data/state"
+root = "{directory}/data/root"
+state = "{directory}/data/state"
 disabled_plugins = ["io.containerd.internal.v1.opt"]
 [grpc]
-address = "{folder}/socket"
+address = "{directory}/socket"
 [plugins."io.containerd.grpc.v1.cri".containerd]
 snapshotter = "native"
 [plugins."io.containerd.grpc.v1.cri".cni]
-conf_dir = "{folder}/data/cni"
-bin_dir = "{folder}/data/cni"
+conf_dir = "{directory}/data/cni"
+bin_dir = "{directory}/data/cni"
 """
 
 
@@ -51,11 +51,11 @@ class Installation:
     files: dict[str, str]
     """See ``describe_file``."""
     modes: dict[str, str]
-    """The permissions and owners of regular files and folders, written as in an inventory."""
+    """The permissions and owners of regular files and directories, written as in an inventory."""
     command: list[str]
     user_id: str
     environment: list[str]
-    working_folder: str
+    working_directory: str
 
 
 def describe_file(digest: str, link: str, *, is_set_uid: bool) -> str:
@@ -64,9 +64,9 @@ def describe_file(digest: str, link: str, *, is_set_uid: bool) -> str:
 
 def _list_files(root: Path) -> dict[str, str]:
     files = {}
-    for folder, folders, names in os.walk(root):
+    for directory, directories, names in os.walk(root):
         # Overlayfs lists a whiteout that has nothing to hide, although no such file exists.
-        for path in filter(os.path.lexists, (Path(folder, name) for name in folders + names)):
+        for path in filter(os.path.lexists, (Path(directory, name) for name in directories + names)):
             mode = path.lstat().st_mode
             if not stat.S_ISDIR(mode):
                 digest = (
@@ -81,8 +81,8 @@ def _list_files(root: Path) -> dict[str, str]:
 
 def _list_modes(root: Path) -> dict[str, str]:
     modes = {}
-    for folder, folders, names in os.walk(root):
-        for path in (Path(folder, name) for name in folders + names):
+    for directory, directories, names in os.walk(root):
+        for path in (Path(directory, name) for name in directories + names):
             if not path.is_symlink() and path.exists():
                 status = path.stat()
                 owner = f", owner {status.st_uid}:{status.st_gid}" if status.st_uid or status.st_gid else ""
@@ -126,14 +126,14 @@ def _publish(image: Path, registry: FakeRegistry, repository: str) -> bool:
 class Containerd:
     """A running containerd, and a registry from which it can pull."""
 
-    def __init__(self, folder: Path, process_id: int, registry: FakeRegistry) -> None:
-        self._folder, self._process_id, self._registry = folder, process_id, registry
+    def __init__(self, directory: Path, process_id: int, registry: FakeRegistry) -> None:
+        self._directory, self._process_id, self._registry = directory, process_id, registry
         self._names = (f"image-{number}" for number in count())
         self._enter = ("nsenter", f"--target={process_id}", "--mount")
 
     def _run_ctr(self, namespace: str, *words: str | Path) -> str | None:
         return _run(
-            *self._enter, "ctr", f"--address={self._folder}/socket", f"--namespace={namespace}", *words
+            *self._enter, "ctr", f"--address={self._directory}/socket", f"--namespace={namespace}", *words
         )
 
     def import_image(self, image: Path, snapshotter: str) -> Installation | None:
@@ -149,7 +149,7 @@ class Containerd:
             return None
         name = f"{self._registry.host}/{repository}:latest"
         request = bytes([0x0A, len(name) + 2, 0x0A, len(name)]) + name.encode()  # {image: {image: name}}
-        with grpc.insecure_channel(f"unix://{self._folder}/socket") as channel:
+        with grpc.insecure_channel(f"unix://{self._directory}/socket") as channel:
             pull: grpc.UnaryUnaryMultiCallable[bytes, bytes] = channel.unary_unary(
                 "/runtime.v1.ImageService/PullImage"
             )
@@ -169,7 +169,7 @@ class Containerd:
         if self._run_ctr(namespace, "containers", "create", option, image, name) is None:
             return None
         process = json.loads(self._run_ctr(namespace, "containers", "info", "--spec", name) or "")["process"]
-        target = self._folder / "data" / name
+        target = self._directory / "data" / name
         mount_command = self._run_ctr(namespace, "snapshots", option, "mounts", target, name)
         assert _run(*self._enter, "sh", "-ec", f"mkdir {target}; {mount_command}") is not None
         root = Path(f"/proc/{self._process_id}/root{target}")
@@ -179,7 +179,7 @@ class Containerd:
             command=process.get("args", []),
             user_id=str(process["user"]["uid"]),
             environment=process.get("env", []),
-            working_folder=process["cwd"],
+            working_directory=process["cwd"],
         )
 
 
@@ -187,21 +187,21 @@ class Containerd:
 def running_containerd() -> Iterator[Containerd]:
     """Start containerd. Its data is in a tmpfs, because overlayfs cannot be stacked on every file system."""
     with TemporaryDirectory() as name:  # The path of a socket must be short.
-        folder = Path(name)
-        (folder / "data").mkdir()
-        (folder / "config.toml").write_text(_CONTAINERD_SETTINGS.format(folder=folder))
+        directory = Path(name)
+        (directory / "data").mkdir()
+        (directory / "config.toml").write_text(_CONTAINERD_SETTINGS.format(directory=directory))
         script = "mount -t tmpfs tmpfs data && exec containerd --config config.toml"
         with subprocess.Popen(
-            ["unshare", "--mount", "sh", "-c", script], cwd=folder, stderr=subprocess.DEVNULL
+            ["unshare", "--mount", "sh", "-c", script], cwd=directory, stderr=subprocess.DEVNULL
         ) as process:
             try:
                 deadline = time.monotonic() + _MAX_SECONDS
-                while not (folder / "socket").exists():
+                while not (directory / "socket").exists():
                     assert process.poll() is None, "containerd has exited"
                     assert time.monotonic() < deadline, "containerd has not started"
                     time.sleep(0.05)
                 with small_registry() as registry:
-                    yield Containerd(folder, process.pid, registry)
+                    yield Containerd(directory, process.pid, registry)
             finally:
                 process.kill()
 
@@ -209,20 +209,20 @@ def running_containerd() -> Iterator[Containerd]:
 def install_with_skopeo(image: Path, transport: str) -> Installation | None:
     """Unpack an image as ``podman load`` does. ``transport`` is ``oci-archive`` or ``docker-archive``."""
     with TemporaryDirectory() as name:
-        folder, target = Path(name), f"containers-storage:[vfs@{name}/root+{name}/run]widget"
+        directory, target = Path(name), f"containers-storage:[vfs@{name}/root+{name}/run]widget"
         skopeo = ("unshare", "--mount", "skopeo", "--insecure-policy", f"--tmpdir={name}")
         if _run(*skopeo, "copy", "--quiet", f"{transport}:{image}", target) is None:
             return None
         if (inspected := _run(*skopeo, "inspect", "--config", target)) is None:
             return None
         settings = json.loads(inspected)["config"]
-        (stored,) = json.loads((folder / "root/vfs-images/images.json").read_text())
-        root = folder / "root/vfs/dir" / stored["layer"]
+        (stored,) = json.loads((directory / "root/vfs-images/images.json").read_text())
+        root = directory / "root/vfs/dir" / stored["layer"]
         return Installation(
             files=_list_files(root),
             modes=_list_modes(root),
             command=settings.get("Entrypoint", []) + settings.get("Cmd", []),
             user_id=settings.get("User", "").partition(":")[0] or "0",
             environment=settings.get("Env", []),
-            working_folder=settings.get("WorkingDir", "/"),
+            working_directory=settings.get("WorkingDir", "/"),
         )

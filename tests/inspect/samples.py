@@ -10,10 +10,10 @@ from quorumseal_addons.inspect.inspector import examine
 from tests.harness.documents import START
 
 
-def local(folder: Path, name: str, content: bytes) -> LocalFile:
+def local(directory: Path, name: str, content: bytes) -> LocalFile:
     digest = sha256(content).hexdigest()
-    (folder / digest).write_bytes(content)
-    return LocalFile(name=name, sha256=digest, path=str(folder / digest))
+    (directory / digest).write_bytes(content)
+    return LocalFile(name=name, sha256=digest, path=str(directory / digest))
 
 
 def sample(*artifacts: LocalFile, **changes: Any) -> InspectionInput:

@@ -34,7 +34,7 @@ def debian(*entries: bytes, control: bytes = b"") -> bytes:
     return deb(("control.tar", tar(entry("./control", "Package: w\n"), control)), ("data.tar", tar(*entries)))
 
 
-def folder(name: str, mode: int = 0o755) -> bytes:
+def directory(name: str, mode: int = 0o755) -> bytes:
     return entry(name, kind=tarfile.DIRTYPE, mode=mode)
 
 
@@ -51,7 +51,7 @@ AMBIGUOUS = {
         "w.jar",
         with_member(descriptor="narrow", smuggled=HIDDEN.write_local()),
     ),
-    "a file inside the data of a folder": (
+    "a file inside the data of a directory": (
         "w.jar",
         with_member("w/b/", b"", descriptor="narrow", smuggled=HIDDEN.write_local()),
     ),
@@ -71,12 +71,12 @@ AMBIGUOUS = {
     "a name that Python cuts short": ("w.whl", with_member("w/b.py\0.txt")),
     "a name in an undeclared encoding": ("w.whl", with_member("w/é.py", flags=0)),
     "a mode in an extra field": ("w.zip", with_member(extra=extra_field(0x756E, bytes(14)))),
-    "a file with the type of a folder": ("w.zip", with_member(mode=0o40755)),
-    "a .data folder that only pip installs": ("w.whl", with_member("w-2.data/purelib/w/b.py")),
-    "a .data folder inside another": ("w.whl", with_member("w-1.data/platlib/w-1.data/purelib/w/b.py")),
-    "a file outside npm's folder": ("w.tgz", tgz(PACKAGE_JSON, entry("strict.js", CHECK))),
-    "a file in a second folder": ("w.tgz", tgz(PACKAGE_JSON, entry("other/strict.js", CHECK))),
-    "a file that is also a folder": ("w.tgz", tgz(entry("p/a.js"), entry("p/a.js/b"))),
+    "a file with the type of a directory": ("w.zip", with_member(mode=0o40755)),
+    "a .data directory that only pip installs": ("w.whl", with_member("w-2.data/purelib/w/b.py")),
+    "a .data directory inside another": ("w.whl", with_member("w-1.data/platlib/w-1.data/purelib/w/b.py")),
+    "a file outside npm's directory": ("w.tgz", tgz(PACKAGE_JSON, entry("strict.js", CHECK))),
+    "a file in a second directory": ("w.tgz", tgz(PACKAGE_JSON, entry("other/strict.js", CHECK))),
+    "a file that is also a directory": ("w.tgz", tgz(entry("p/a.js"), entry("p/a.js/b"))),
     "a second gzip stream": ("w.tar.gz", gzip.compress(NPM[:1024]) + gzip.compress(NPM[1024:])),
     "a hard link that makes its file set-uid": (
         "w.deb",
@@ -139,11 +139,11 @@ def test_a_moved_file_is_shown_as_removed_and_new(
     assert {file.name: file.change for file in files} == {before: "removed", after: "new"}
 
 
-@pytest.mark.parametrize(("top_folder", "warnings"), [("w-1.1", []), ("other-1.1", ["top-folder"])])
-def test_only_the_version_of_the_top_folder_can_change_without_a_warning(
-    tmp_path: Path, top_folder: str, warnings: list[str]
+@pytest.mark.parametrize(("top_directory", "warnings"), [("w-1.1", []), ("other-1.1", ["top-directory"])])
+def test_only_the_version_of_the_top_directory_can_change_without_a_warning(
+    tmp_path: Path, top_directory: str, warnings: list[str]
 ) -> None:
-    change = change_of(tmp_path, tgz(entry("w-1.0/a")), tgz(entry(f"{top_folder}/a")))
+    change = change_of(tmp_path, tgz(entry("w-1.0/a")), tgz(entry(f"{top_directory}/a")))
     assert [finding.code for finding in change.warnings] == warnings
 
 
@@ -174,10 +174,10 @@ MODE_CHANGES = {
         debian(with_field(entry("./a"), 265, b"nobody")),
         "0644 to 0644, owner 0:0 (nobody:)",
     ),
-    "a folder": (
+    "a directory": (
         ".deb",
-        debian(folder("./etc"), entry("./etc/a")),
-        debian(folder("./etc", 0o777), entry("./etc/a")),
+        debian(directory("./etc"), entry("./etc/a")),
+        debian(directory("./etc", 0o777), entry("./etc/a")),
         "0755 to 0777",
     ),
 }
@@ -193,8 +193,8 @@ def test_a_change_of_mode_alone_is_shown_in_the_terminal_and_on_the_page(
     assert f"Mode changed from {modes}" in draw_page(change)
 
 
-def test_a_new_executable_and_a_new_empty_folder_are_shown(tmp_path: Path) -> None:
-    new = tgz(entry("p/a"), entry("p/run", mode=0o755), folder("p/empty"))
+def test_a_new_executable_and_a_new_empty_directory_are_shown(tmp_path: Path) -> None:
+    new = tgz(entry("p/a"), entry("p/run", mode=0o755), directory("p/empty"))
     files = change_of(tmp_path, tgz(entry("p/a")), new).files
     assert [(file.name, file.summary, *file.remarks) for file in files] == [
         ("run", "new", (Severity.FACT, "Mode 0755")),

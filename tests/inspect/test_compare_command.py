@@ -62,14 +62,14 @@ def test_no_command_is_pushed_out_of_sight_or_moves_the_answer_off_the_screen(
 @pytest.fixture
 def repository(tmp_path: Path) -> Path:
     """A repository with the source of a package."""
-    folder = tmp_path / "repository"
-    (folder / "src").mkdir(parents=True)
-    (folder / "package.json").write_text(MANIFEST)
-    (folder / "src" / "index.js").write_text("1")
-    git = ["git", "-C", str(folder), "-c", "user.name=x", "-c", "user.email=x@x.example"]
+    directory = tmp_path / "repository"
+    (directory / "src").mkdir(parents=True)
+    (directory / "package.json").write_text(MANIFEST)
+    (directory / "src" / "index.js").write_text("1")
+    git = ["git", "-C", str(directory), "-c", "user.name=x", "-c", "user.email=x@x.example"]
     for words in (["init", "-q"], ["add", "."], ["commit", "-qm", "first"]):
         subprocess.run([*git, *words], check=True)
-    return folder
+    return directory
 
 
 @pytest.mark.slow

@@ -33,7 +33,7 @@ from tests.inspect.hostile_images import (
     add_attestation,
     as_docker_manifest,
     compress,
-    folder,
+    directory,
     with_unterminated_checksum,
     write_json,
 )
@@ -123,7 +123,7 @@ def test_the_statements_of_an_image_in_a_registry_are_checked(compare: Compare, 
 
 
 @pytest.mark.slow
-def test_the_reason_for_a_refusal_needs_no_module_that_the_sandbox_cannot_load(tmp_path: Path) -> None:
+def test_the_reason_for_a_error_needs_no_module_that_the_sandbox_cannot_load(tmp_path: Path) -> None:
     draft, (change, reason) = ImageDraft(), ATTACKS["a layer that containerd skips"]
     change(draft)
     (tmp_path / "image.tar").write_bytes(draft.save())
@@ -195,8 +195,8 @@ HONEST_IMAGES: dict[str, Callable[[str], ImageDraft]] = {
         [LayerDraft(BASE, descriptor={"data": b64encode(BASE).decode()})]
     ),
     "a deleted file": lambda _: ImageDraft([*map(LayerDraft, (BASE, EVIL, UNDO))]),
-    "an opaque folder": _with_top_layer(
-        folder("usr"), entry("usr/.wh..wh..opq"), entry("usr/bin/app", "new")
+    "an opaque directory": _with_top_layer(
+        directory("usr"), entry("usr/.wh..wh..opq"), entry("usr/bin/app", "new")
     ),
     "a hard link": _with_top_layer(entry("a", "a"), entry("b", kind=LNKTYPE, link="a")),
     "data below a link, as ko writes it": lambda _: ImageDraft([*map(LayerDraft, (BASE, RUN_LINK, KO_DATA))]),
@@ -311,10 +311,10 @@ def test_an_image_in_a_tar_that_only_go_reads_is_not_taken_for_a_plain_file(
         ([tar(entry("srv/secret/new"), entry("srv/secret", kind=DIRTYPE, mode=0o700))], []),
     ],
 )
-def test_a_folder_without_an_entry_is_shown_with_both_modes_that_runtimes_give_it(
+def test_a_directory_without_an_entry_is_shown_with_both_modes_that_runtimes_give_it(
     compare: Compare, upper_layers: list[bytes], modes: list[str]
 ) -> None:
-    lower = tar(folder("srv"), entry("srv/secret", kind=DIRTYPE, mode=0o700), entry("srv/secret/key"))
+    lower = tar(directory("srv"), entry("srv/secret", kind=DIRTYPE, mode=0o700), entry("srv/secret/key"))
     old, new = (ImageDraft([*map(LayerDraft, (BASE, lower, *upper))]) for upper in ([], upper_layers))
     findings = compare(old.save(), new.save())
     assert [text for item in findings if item["code"] == "permissions" for text in item["quotes"]] == modes

@@ -40,18 +40,18 @@ def npm(files: Mapping[str, str | bytes]) -> bytes:
     return tgz(*(entry(f"package/{name}", content) for name, content in files.items()))
 
 
-def write(folder: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> list[str]:
-    (folder / f"old{suffix}").write_bytes(old)
-    (folder / f"new{suffix}").write_bytes(new)
-    return [str(folder / f"{name}{suffix}") for name in ("old", "new")]
+def write(directory: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> list[str]:
+    (directory / f"old{suffix}").write_bytes(old)
+    (directory / f"new{suffix}").write_bytes(new)
+    return [str(directory / f"{name}{suffix}") for name in ("old", "new")]
 
 
-def change_of(folder: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> ReleaseDiff:
-    return read_files(write(folder, old, new, suffix), None, until=time.monotonic() + 300)
+def change_of(directory: Path, old: bytes, new: bytes, suffix: str = ".tgz") -> ReleaseDiff:
+    return read_files(write(directory, old, new, suffix), None, until=time.monotonic() + 300)
 
 
-def with_file(folder: Path, name: str, content: str | bytes) -> tuple[ChangedFile, str]:
-    change = change_of(folder, npm(OLD), npm({**OLD, name: content}))
+def with_file(directory: Path, name: str, content: str | bytes) -> tuple[ChangedFile, str]:
+    change = change_of(directory, npm(OLD), npm({**OLD, name: content}))
     (file,) = change.files
     return file, draw_change(change, OutputStyle(width=79))
 

@@ -10,7 +10,7 @@ from quorumseal.record.severity import Severity
 from quorumseal_addons.inspect.diff import packages
 from quorumseal_addons.inspect.diff.model import ReleaseDiff
 from tests.inspect.archives import entry, image, record, tar, tgz, zipped
-from tests.inspect.test_ambiguous_archives import PACKAGE_JSON, debian, folder, hard_link
+from tests.inspect.test_ambiguous_archives import PACKAGE_JSON, debian, directory, hard_link
 from tests.inspect.test_diff import change_of, npm
 from tests.inspect.test_sandboxed_reader import read
 
@@ -113,15 +113,23 @@ def test_the_extended_names_of_ordinary_packages_are_accepted(entries: bytes) ->
 @pytest.mark.parametrize(
     ("new", "is_redirected"),
     [
-        (debian(folder("./opt/w"), entry("./opt/w/cron.d/w")), True),
+        (debian(directory("./opt/w"), entry("./opt/w/cron.d/w")), True),
         (debian(entry("./opt/w/cron.d/w")), True),
-        (debian(folder("./opt/w/empty")), True),
-        (debian(folder("./opt/w")), True),
+        (debian(directory("./opt/w/empty")), True),
+        (debian(directory("./opt/w")), True),
         (debian(entry("./opt/w"), control=entry("./conffiles", "/opt/w\n")), True),
         (debian(entry("./opt/w")), False),
         (debian(symbolic_link("./opt/w", "../srv"), entry("./opt/widget/a")), False),
     ],
-    ids=["folder", "implied folder", "folder below", "empty folder", "conffile", "plain file", "other link"],
+    ids=[
+        "directory",
+        "implied directory",
+        "directory below",
+        "empty directory",
+        "conffile",
+        "plain file",
+        "other link",
+    ],
 )
 def test_an_entry_that_dpkg_writes_through_a_link_of_the_previous_release_is_an_alarm(
     tmp_path: Path, new: bytes, is_redirected: bool
@@ -161,8 +169,12 @@ def test_two_files_that_a_wheel_can_install_in_one_place_are_duplicates(
 
 @pytest.mark.parametrize(
     "scratch_entry",
-    [entry("./opt/run.sh.dpkg-new"), symbolic_link("./opt/w.dpkg-tmp", "../etc"), folder("./opt/w.dpkg-tmp")],
-    ids=["new file", "backup link", "backup folder"],
+    [
+        entry("./opt/run.sh.dpkg-new"),
+        symbolic_link("./opt/w.dpkg-tmp", "../etc"),
+        directory("./opt/w.dpkg-tmp"),
+    ],
+    ids=["new file", "backup link", "backup directory"],
 )
 def test_a_debian_package_with_one_of_the_temporary_names_of_dpkg_is_refused(scratch_entry: bytes) -> None:
     assert "temporary files" in read(debian(scratch_entry), "w.deb").incomplete

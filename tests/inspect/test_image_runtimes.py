@@ -28,7 +28,7 @@ from tests.inspect.image_runtimes import (
 pytestmark = pytest.mark.slow
 
 Runtimes = dict[str, Callable[[Path], Installation | None]]
-REFUSALS = {"unreadable", "writes-outside", "duplicate-names"}
+ERRORS = {"unreadable", "writes-outside", "duplicate-names"}
 SEEDS = range(300) if DEEP else [0, 10, *range(len(ATTACKS), len(ATTACKS) + 8)]
 
 
@@ -48,7 +48,7 @@ def runtimes() -> Iterator[Runtimes]:
 
 def _is_refused(shown: Inventory) -> bool:
     return any(
-        finding.code in REFUSALS and finding.mark is Severity.ALARM for finding in find_changes(None, shown)
+        finding.code in ERRORS and finding.mark is Severity.ALARM for finding in find_changes(None, shown)
     )
 
 
@@ -68,7 +68,7 @@ def _list_differences(shown: Inventory, installed: Installation) -> Iterator[str
     yield from (f"{name!r} is shown, but not installed" for name in missing)
     for name, mode in installed.modes.items():
         file = shown.files.get(name) if name in installed.files else None
-        shown_mode = file.mode.partition(", hard link")[0] if file else shown.folders.get(name, "0755")
+        shown_mode = file.mode.partition(", hard link")[0] if file else shown.directories.get(name, "0755")
         if mode not in shown_mode.split(" or ") and (file or name not in installed.files):
             yield f"{name!r} has the mode {mode}, but {shown_mode} is shown"
 
@@ -76,7 +76,7 @@ def _list_differences(shown: Inventory, installed: Installation) -> Iterator[str
     command = shlex.split(f"{settings.get('Entrypoint', '')} {settings.get('Cmd', '')}")
     user_id = settings.get("User", "0").partition(":")[0]
     expected = command, user_id, settings.get("WorkingDir", "/")
-    if (actual := (installed.command, installed.user_id, installed.working_folder)) != expected:
+    if (actual := (installed.command, installed.user_id, installed.working_directory)) != expected:
         yield f"it starts with {actual}, but {expected} is shown"
     for variable in set(installed.environment) - set(shlex.split(settings.get("Env", ""))):
         if not variable.startswith("PATH="):  # Containerd adds a default.
@@ -98,7 +98,7 @@ def test_each_runtime_installs_an_honest_image_and_the_oracle_notices_any_differ
             replace(shown, files={name: file for name, file in shown.files.items() if file != app}),
             replace(shown, files={**shown.files, "usr/bin/app": replace(app, is_set_uid=True)}),
             replace(shown, files={**shown.files, "usr/bin/other": app}),
-            replace(shown, folders={"usr": "0777"}),
+            replace(shown, directories={"usr": "0777"}),
             replace(shown, settings={**shown.settings, "User": "1001"}),
         ):
             assert len([*_list_differences(wrong, installed)]) == 1

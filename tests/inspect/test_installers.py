@@ -27,11 +27,13 @@ def needs(program: str) -> pytest.MarkDecorator:
     )
 
 
-def run(*command: str | Path, folder: Path) -> None:
+def run(*command: str | Path, directory: Path) -> None:
     """Run an installer; what it installs leaves its mark in ``$MARKS``."""
     path = f"{os.environ['PATH']}:/usr/sbin:/sbin"
-    environment = {"PATH": path, "HOME": str(folder), "MARKS": str(folder)}
-    done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, check=False)
+    environment = {"PATH": path, "HOME": str(directory), "MARKS": str(directory)}
+    done = subprocess.run(
+        command, cwd=directory, env=environment, capture_output=True, text=True, check=False
+    )
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -71,8 +73,8 @@ def _npm_packages() -> dict[str, bytes]:
         ),
         "pax-name-that-is-no-text": after(record(b"path", b"package/\xff"), hidden),
         "time-too-large": tgz(harmless, with_field(cover, 136, b"\x80" + b"\x7f" * 11)),
-        "drive-in-the-folder": tgz(harmless, entry("package/c:package.json", manifest)),
-        "root-in-the-folder": tgz(harmless, entry("package/\\package.json", manifest)),
+        "drive-in-the-directory": tgz(harmless, entry("package/c:package.json", manifest)),
+        "root-in-the-directory": tgz(harmless, entry("package/\\package.json", manifest)),
         "no-first-header": gzip.compress(b"x" * 512 + tar(hidden)),
         "zip-by-its-beginning": _aligned_in_zip(hidden),
     }
@@ -92,7 +94,7 @@ def test_whatever_npm_runs_was_shown_or_refused(tmp_path: Path) -> None:
         (tmp_path / f"{name}.tgz").write_bytes(data)
     (tmp_path / "package.json").write_text("{}")
     wanted = (f"{name}@file:{name}.tgz" for name in packages)
-    run("npm", "install", "--offline", "--no-audit", "--no-update-notifier", *wanted, folder=tmp_path)
+    run("npm", "install", "--offline", "--no-audit", "--no-update-notifier", *wanted, directory=tmp_path)
     assert [name for name in packages if not (tmp_path / name).exists()] == []
     assert [name for name in packages if not is_shown_or_refused(tmp_path / f"{name}.tgz")] == []
 
@@ -101,10 +103,10 @@ PIP = (sys.executable, "-m", "pip", "install", "--no-index", "--no-build-isolati
 OWN_BACKEND = '[build-system]\nrequires = []\nbuild-backend = "MARKS"\nbackend-path = ["."]\n'
 BACKEND = """
 import os
-def prepare_metadata_for_build_wheel(folder, config_settings=None):
+def prepare_metadata_for_build_wheel(directory, config_settings=None):
     open(os.environ["MARKS"] + "/NAME", "w").close()
-    os.mkdir(folder + "/NAME-1.dist-info")
-    with open(folder + "/NAME-1.dist-info/METADATA", "w") as file:
+    os.mkdir(directory + "/NAME-1.dist-info")
+    with open(directory + "/NAME-1.dist-info/METADATA", "w") as file:
         file.write("Metadata-Version: 2.1\\nName: NAME\\nVersion: 1\\n")
     return "NAME-1.dist-info"
 """
@@ -125,18 +127,18 @@ def test_whatever_pip_runs_was_shown_or_refused(tmp_path: Path) -> None:
     paths = {name: tmp_path / f"{name}-1.tar.gz" for name in SDISTS}
     for name, path in paths.items():
         path.write_bytes(tgz(entry("w/MARKS.py", BACKEND.replace("NAME", name)), SDISTS[name]))
-    run(*PIP, "--dry-run", *paths.values(), folder=tmp_path)
+    run(*PIP, "--dry-run", *paths.values(), directory=tmp_path)
     assert [name for name in paths if not (tmp_path / name).exists()] == []
     assert [name for name, path in paths.items() if not is_shown_or_refused(path)] == []
 
 
-def _write_wheel(folder: Path, name: str, requires: str = "") -> Path:
+def _write_wheel(directory: Path, name: str, requires: str = "") -> Path:
     files = {
         "METADATA": f"Metadata-Version: 2.1\nName: {name}\nVersion: 1\n{requires}",
         "WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n",
         "RECORD": "",
     }
-    path = folder / f"{name}-1-py3-none-any.whl"
+    path = directory / f"{name}-1-py3-none-any.whl"
     path.write_bytes(zipped({f"{name}-1.dist-info/{each}": text for each, text in files.items()}))
     return path
 
@@ -150,7 +152,7 @@ def test_whatever_pip_fetches_is_named_as_needed(tmp_path: Path) -> None:
     for name in conditions:
         _write_wheel(tmp_path, name)
     wheel = _write_wheel(tmp_path, "w", "".join(f"Requires-Dist: {n}; {c}\n" for n, c in conditions.items()))
-    run(*PIP, "--find-links", ".", "--target", "target", wheel, folder=tmp_path)
+    run(*PIP, "--find-links", ".", "--target", "target", wheel, directory=tmp_path)
     fetched = {each.name.partition("-")[0] for each in (tmp_path / "target").iterdir()} - {"w"}
     assert fetched == set(conditions) == set(find_needed_packages(read(wheel.read_bytes(), wheel.name)))
 
@@ -199,18 +201,24 @@ DEBS = {
 def test_whatever_dpkg_runs_was_shown_or_refused(
     releases: list[bytes], tmp_path_factory: pytest.TempPathFactory
 ) -> None:
-    folder = tmp_path_factory.mktemp("dpkg")
+    directory = tmp_path_factory.mktemp("dpkg")
     for part in ("info", "updates"):
-        (folder / "root/var/lib/dpkg" / part).mkdir(parents=True)
-    (folder / "root/var/lib/dpkg/status").touch()
+        (directory / "root/var/lib/dpkg" / part).mkdir(parents=True)
+    (directory / "root/var/lib/dpkg/status").touch()
     force = "--force-script-chrootless,not-root,bad-path,unsafe-io"
     for data in releases:
-        (folder / "w.deb").write_bytes(data)
+        (directory / "w.deb").write_bytes(data)
         run(
-            "dpkg", f"--root={folder}/root", f"--log={folder}/log", force, "--install", "w.deb", folder=folder
+            "dpkg",
+            f"--root={directory}/root",
+            f"--log={directory}/log",
+            force,
+            "--install",
+            "w.deb",
+            directory=directory,
         )
-    assert (folder / "ran").exists()
-    assert is_shown_or_refused(folder / "w.deb")
+    assert (directory / "ran").exists()
+    assert is_shown_or_refused(directory / "w.deb")
 
 
 def _npm(dependencies: str, *more: bytes) -> bytes:

@@ -46,9 +46,9 @@ def _offline(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def refused(data: bytes, digest: str = DIGEST, source: str = SOURCE) -> str:
-    with pytest.raises(ProvenanceError) as refusal:
+    with pytest.raises(ProvenanceError) as error:
         verify_provenance(data, [digest], source)
-    return str(refusal.value)
+    return str(error.value)
 
 
 def test_an_attestation_says_which_build_made_the_artifact() -> None:
@@ -193,9 +193,9 @@ def test_a_forged_attestation_is_refused(forge: Callable[[], bytes], digest: str
     ],
 )
 def test_what_cannot_be_verified_is_no_provenance_and_no_forgery(data: bytes) -> None:
-    with pytest.raises(UnverifiableError) as refusal:
+    with pytest.raises(UnverifiableError) as error:
         verify_provenance(data, [DIGEST], SOURCE)
-    assert "cannot be verified here" in str(refusal.value)
+    assert "cannot be verified here" in str(error.value)
 
 
 def test_a_list_has_its_provenance_found_among_other_attestations() -> None:
@@ -208,6 +208,6 @@ def test_a_list_has_its_provenance_found_among_other_attestations() -> None:
 
 def test_without_its_library_provenance_is_unknown(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "sigstore.models", None)
-    with pytest.raises(UnverifiableError) as refusal:
+    with pytest.raises(UnverifiableError) as error:
         verify_provenance(GITHUB, [DIGEST], SOURCE)
-    assert "[agent,provenance]" in str(refusal.value)
+    assert "[agent,provenance]" in str(error.value)

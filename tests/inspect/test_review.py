@@ -39,43 +39,43 @@ def warnings_of(people: CliOrg, who: str = "bob") -> set[str]:
 
 def ask_for_next(people: CliOrg) -> None:
     people.build(NEW, "widget-1.1.tgz")
-    people.office.ask(version="1.1", artifacts=(subject("widget-1.1.tgz", NEW),))
+    people.org.ask(version="1.1", artifacts=(subject("widget-1.1.tgz", NEW),))
 
 
 def test_the_release_before_is_found_here_then_remembered_and_vouches_until_it_is_revoked(
     people: CliOrg,
 ) -> None:
     artifacts = (subject("widget-1.0.tgz", OLD),)
-    people.office.release(artifacts=artifacts)
+    people.org.release(artifacts=artifacts)
     ask_for_next(people)
     people.build(NEW, "widget-1.0.tgz")
     assert warnings_of(people) == {"install-script", "baseline-missing"}, "other bytes are no baseline"
     people.build(OLD, "widget-1.0.tgz")
     assert warnings_of(people) == set()
-    (people.folder / "widget-1.0.tgz").unlink()
+    (people.directory / "widget-1.0.tgz").unlink()
     assert warnings_of(people) == set()
-    people.office.release(action="revoke", artifacts=artifacts)
+    people.org.release(action="revoke", artifacts=artifacts)
     assert warnings_of(people) == {"install-script"}
 
 
 def test_a_link_in_the_place_of_the_release_before_switches_no_alarm_off(people: CliOrg) -> None:
-    people.office.release(artifacts=(subject("widget-1.0.tgz", package("1.0")),))
+    people.org.release(artifacts=(subject("widget-1.0.tgz", package("1.0")),))
     ask_for_next(people)
-    (people.folder / "widget-1.0.tgz").symlink_to("widget-1.1.tgz")
+    (people.directory / "widget-1.0.tgz").symlink_to("widget-1.1.tgz")
     assert warnings_of(people) == {"install-script", "baseline-missing"}
 
 
 def test_a_break_glass_vouches_for_nothing(people: CliOrg) -> None:
     people.build(OLD, "widget-1.0.tgz")
-    people.office.release(action="break-glass", artifacts=(subject("widget-1.0.tgz", OLD),))
+    people.org.release(action="break-glass", artifacts=(subject("widget-1.0.tgz", OLD),))
     ask_for_next(people)
     assert warnings_of(people) == {"install-script"}
 
 
 def test_the_release_before_is_downloaded_only_where_the_signer_allows_it(people: CliOrg) -> None:
     with serving(lambda _: page(OLD)) as host:
-        notes = RequestNotes(deadline=people.office.now + DAY, download=f"http://{host}/1.0")
-        people.office.release(artifacts=(subject("widget-1.0.tgz", OLD),), notes=notes.to_json())
+        notes = RequestNotes(deadline=people.org.now + DAY, download=f"http://{host}/1.0")
+        people.org.release(artifacts=(subject("widget-1.0.tgz", OLD),), notes=notes.to_json())
         ask_for_next(people)
         assert "baseline-missing" in warnings_of(people)
         home = people.laptops.home("bob")
@@ -104,7 +104,8 @@ def test_evidence_decides_its_checks_and_only_a_waiver_gets_past_one_that_fails(
             )
         else:
             assert (
-                "despite 2 warnings" in people.run("alice", f"{approve} --accept-warnings tests-failed,waiver").text
+                "despite 2 warnings"
+                in people.run("alice", f"{approve} --accept-warnings tests-failed,waiver").text
             )
 
 
@@ -116,16 +117,16 @@ def changed_lines(people: CliOrg, who: str = "bob") -> list[str]:
 def test_the_change_is_read_against_the_files_that_the_agent_kept_and_never_against_other_bytes(
     people: CliOrg,
 ) -> None:
-    people.office.release(artifacts=(subject("widget-1.0.tgz", OLD),))
+    people.org.release(artifacts=(subject("widget-1.0.tgz", OLD),))
     ask_for_next(people)
     people.build(NEW, "widget-1.0.tgz")
     assert changed_lines(people) == ["+"]
     assert "The release before is not on this machine" in people.run("bob", "review widget@1.1 --diff").text
     people.build(OLD, "widget-1.0.tgz")
     assert changed_lines(people) == ["-", "+"]
-    (people.folder / "widget-1.0.tgz").unlink()
+    (people.directory / "widget-1.0.tgz").unlink()
     assert changed_lines(people) == ["-", "+"]
-    for kept in (people.laptops.home("bob").packages_folder / "widget").iterdir():
+    for kept in (people.laptops.home("bob").packages_directory / "widget").iterdir():
         kept.write_bytes(NEW)
     assert changed_lines(people) == ["+"]
 

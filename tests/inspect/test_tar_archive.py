@@ -22,7 +22,7 @@ from tests.inspect.test_sandboxed_reader import read
 
 pytestmark = pytest.mark.slow
 
-NAMES = ("package.json", "grüße/ü.txt", f"{'folder/' * 20}a.js", f"{'long' * 30}.js", f"{'ü' * 40}.js")
+NAMES = ("package.json", "grüße/ü.txt", f"{'directory/' * 20}a.js", f"{'long' * 30}.js", f"{'ü' * 40}.js")
 AUTHOR = "-c user.name=a -c user.email=a@example.org"
 PACK_WITH_TIMES = """// as for all of @types
 require("module").createRequire(process.argv[1])("tar").c({file: "../out", sync: true}, ["."])"""
@@ -38,12 +38,12 @@ WRITERS = (
 @needs("npm")
 @for_each_row("command", WRITERS)
 def test_what_usual_programs_write_is_read(command: str, tmp_path_factory: pytest.TempPathFactory) -> None:
-    folder = tmp_path_factory.mktemp("writer") / "package"
+    directory = tmp_path_factory.mktemp("writer") / "package"
     for name in NAMES:
-        (folder / name).parent.mkdir(parents=True, exist_ok=True)
-        (folder / name).write_text('{"name": "w", "version": "1.0.0"}')
-    subprocess.run(["sh", "-c", command], cwd=folder, check=True)
-    inventory = read((folder.parent / "out").read_bytes())
+        (directory / name).parent.mkdir(parents=True, exist_ok=True)
+        (directory / name).write_text('{"name": "w", "version": "1.0.0"}')
+    subprocess.run(["sh", "-c", command], cwd=directory, check=True)
+    inventory = read((directory.parent / "out").read_bytes())
     assert not inventory.incomplete
     assert len(inventory.files) == len(NAMES)
 

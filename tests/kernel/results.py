@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What the kernel answers, as a value that a table can expect.
 
-The tests of this folder take no fixtures, since ``scripts/mutate`` calls them without pytest.
+The tests of this directory take no fixtures, since ``scripts/mutate`` calls them without pytest.
 """
 
 from collections.abc import Callable
@@ -28,12 +28,12 @@ _Object = TypeVar("_Object", bound=JsonObject)
 def answer(step: Callable[_Arguments, object], *args: _Arguments.args, **named: _Arguments.kwargs) -> str:
     try:
         step(*args, **named)
-    except QuorumsealError as refusal:
-        return refusal.code
+    except QuorumsealError as error:
+        return error.code
     return OK
 
 
-def refusal_of(
+def error_of(
     step: Callable[_Arguments, object], *args: _Arguments.args, **named: _Arguments.kwargs
 ) -> dict[str, Fact]:
     with pytest.raises(QuorumsealError) as caught:

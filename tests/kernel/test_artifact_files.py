@@ -9,7 +9,7 @@ from quorumseal.kernel.artifact_files import ArtifactFile, match_files, without_
 from tests.harness.documents import START, request, subject
 from tests.harness.example_org import FIRST
 from tests.harness.table_tests import for_each_row
-from tests.kernel.results import OK, answer, refusal_of
+from tests.kernel.results import OK, answer, error_of
 
 OTHER, RENAMED, MISSING = "artifact.other", "artifact.renamed", "artifact.missing"
 NAMES: Final = "x.zip", "bin/x.zip", "linux/tool", "mac/tool", "doc/en/guide.pdf", "x (1).zip"
@@ -19,12 +19,12 @@ ASKED: Final = request(
 )
 
 
-def file(path: str, content: str, *, in_folder: bool = False) -> ArtifactFile:
+def file(path: str, content: str, *, in_directory: bool = False) -> ArtifactFile:
     single = ArtifactFile(path=path, sha256=hashlib.sha256(content.encode()).digest())
-    return replace(single, in_folder=True) if in_folder else single
+    return replace(single, in_directory=True) if in_directory else single
 
 
-FOLDER: Final = tuple(file(each, each, in_folder=True) for each in NAMES)
+DIRECTORY: Final = tuple(file(each, each, in_directory=True) for each in NAMES)
 
 
 @for_each_row(
@@ -62,16 +62,20 @@ def test_a_renamed_file_is_the_first_artifact_with_its_hash() -> None:
 @for_each_row(
     "case, files, expected",
     [
-        ("all but the image", FOLDER, OK),
-        ("one is missing", FOLDER[1:], MISSING),
-        ("it is given beside the folder", (*FOLDER[1:], file("x.zip", "x.zip")), OK),
-        ("another is given beside it", (*FOLDER[1:], file("mac/tool", "mac/tool")), MISSING),
-        ("one too many", (*FOLDER, file("notes", "notes", in_folder=True)), OTHER),
-        ("one lies deeper", (*FOLDER[1:], file("old/x.zip", "x.zip", in_folder=True)), RENAMED),
-        ("one has a browser's mark", (*FOLDER[1:], file("x (2).zip", "x.zip", in_folder=True)), RENAMED),
+        ("all but the image", DIRECTORY, OK),
+        ("one is missing", DIRECTORY[1:], MISSING),
+        ("it is given beside the directory", (*DIRECTORY[1:], file("x.zip", "x.zip")), OK),
+        ("another is given beside it", (*DIRECTORY[1:], file("mac/tool", "mac/tool")), MISSING),
+        ("one too many", (*DIRECTORY, file("notes", "notes", in_directory=True)), OTHER),
+        ("one lies deeper", (*DIRECTORY[1:], file("old/x.zip", "x.zip", in_directory=True)), RENAMED),
+        (
+            "one has a browser's mark",
+            (*DIRECTORY[1:], file("x (2).zip", "x.zip", in_directory=True)),
+            RENAMED,
+        ),
     ],
 )
-def test_a_folder_is_the_whole_release_under_its_exact_names(
+def test_a_directory_is_the_whole_release_under_its_exact_names(
     case: str, files: tuple[ArtifactFile, ...], expected: str
 ) -> None:
     assert answer(match_files, ASKED, files, renamed=False) == expected, case
@@ -81,7 +85,7 @@ def test_a_folder_is_the_whole_release_under_its_exact_names(
     "files, expected",
     [
         ((), {"code": MISSING, "names": NAMES}),
-        (FOLDER[4:], {"code": MISSING, "names": ("bin/x.zip", "linux/tool", "mac/tool", "x.zip")}),
+        (DIRECTORY[4:], {"code": MISSING, "names": ("bin/x.zip", "linux/tool", "mac/tool", "x.zip")}),
         ([file("y", "x.zip"), file("z", "")], {"code": RENAMED, "path": "y", "name": "x.zip"}),
         ([file("y", "")], {"code": OTHER, "path": "y", "found": hashlib.sha256().hexdigest()}),
         (
@@ -95,10 +99,10 @@ def test_a_folder_is_the_whole_release_under_its_exact_names(
         ),
     ],
 )
-def test_a_refusal_names_the_release_and_the_first_fault(
+def test_a_error_names_the_release_and_the_first_fault(
     files: list[ArtifactFile], expected: dict[str, object]
 ) -> None:
-    assert refusal_of(match_files, ASKED, files, renamed=False) == {"release": "widget 1.0", **expected}
+    assert error_of(match_files, ASKED, files, renamed=False) == {"release": "widget 1.0", **expected}
 
 
 @for_each_row(

@@ -12,7 +12,7 @@ from tests.harness.example_org import FIRST
 from tests.harness.keys import key
 from tests.harness.table_tests import for_each_row
 from tests.harness.unchecked_log import UncheckedLog
-from tests.kernel.results import MALFORMED, OK, answer, refusal_of, reread
+from tests.kernel.results import MALFORMED, OK, answer, error_of, reread
 
 LOG: Final = FIRST.policy.log
 
@@ -48,7 +48,7 @@ def test_an_entry_is_witnessed_when_the_threshold_is_first_reached(
 @for_each_row("looks, found", [({}, 0), ({1: "alice mallory"}, 1), ({1: "alice", 2: "alice"}, 1)])
 def test_too_few_distinct_witnesses_are_refused_with_their_number(looks: dict[int, str], found: int) -> None:
     expected = {"code": "log.witnesses", "found": found, "threshold": 2}
-    assert refusal_of(witnessed_at, *cosigned(looks), LOG) == expected
+    assert error_of(witnessed_at, *cosigned(looks), LOG) == expected
 
 
 def test_a_witness_with_a_void_key_does_not_count() -> None:

@@ -12,7 +12,7 @@ from tests.harness.example_org import FIRST, FOUR, TWO
 from tests.harness.keys import key
 from tests.harness.table_tests import for_each_row
 from tests.kernel.ceremonies import ENOUGH, ceremony_of, policy_with
-from tests.kernel.results import FOREIGN, OK, answer, refusal_of
+from tests.kernel.results import FOREIGN, OK, answer, error_of
 
 INVALID, CANCELLED, VETOED, SHORT = "request.invalid", "ceremony.cancelled", "ceremony.vetoed", "quorum.short"
 FOR_RITA: Final[dict[str, Any]] = {"by": "ci", "on_behalf_of": "rita"}
@@ -208,8 +208,8 @@ def test_the_order_of_decisions_changes_nothing() -> None:
         ("alice, carol", {"code": SHORT, "roles": ("engineering", "release")}),
     ],
 )
-def test_a_refusal_names_who_rejected_or_which_roles_are_short(decisions: str, expected: object) -> None:
-    assert refusal_of(check_approved, tally_of(decisions, **FOR_RITA)) == expected
+def test_a_error_names_who_rejected_or_which_roles_are_short(decisions: str, expected: object) -> None:
+    assert error_of(check_approved, tally_of(decisions, **FOR_RITA)) == expected
 
 
 @for_each_row(

@@ -15,5 +15,5 @@ def nobodys_keys(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def ssh_agent(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    with running_agent(monkeypatch) as folder:
-        yield folder
+    with running_agent(monkeypatch) as directory:
+        yield directory

@@ -28,23 +28,23 @@ def make_key(path: Path, kind: str = "ed25519", passphrase: str = "", *more: str
     return str(path)
 
 
-def add_to_agent(folder: Path, answer: str, *words: str) -> None:
-    asker = folder / "ask"
+def add_to_agent(directory: Path, answer: str, *words: str) -> None:
+    asker = directory / "ask"
     asker.write_text(f"#!/bin/sh\necho {answer}\n")
     asker.chmod(0o700)
     run("ssh-add", "-q", *words, SSH_ASKPASS=str(asker), SSH_ASKPASS_REQUIRE="force")
 
 
 def find_authenticator() -> str:
-    """It is installed, or unpacked beside a folder of the PATH."""
-    places = (Path(folder).parent / _SECURITY_KEY for folder in os.get_exec_path())
+    """It is installed, or unpacked beside a directory of the PATH."""
+    places = (Path(directory).parent / _SECURITY_KEY for directory in os.get_exec_path())
     found = next((place for place in places if place.exists()), None)
     return str(found.resolve()) if found else pytest.skip("security keys, for want of sk-dummy.so")
 
 
 @contextmanager
 def running_agent(monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
-    """Yield a folder with a short name: a socket's path has room for a hundred letters."""
+    """Yield a directory with a short name: a socket's path has room for a hundred letters."""
     if shutil.which("ssh-agent") is None:
         pytest.skip("keys, for want of ssh-agent")
     with tempfile.TemporaryDirectory() as name:

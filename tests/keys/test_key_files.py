@@ -121,5 +121,5 @@ def test_the_usual_ssh_key_is_found_without_an_ssh_agent(tmp_path: Path) -> None
         ("ssh-agent:SHA256:abc", "ssh-agent:SHA256:abc"),
     ],
 )
-def test_a_source_works_from_any_folder(typed: str, source: str) -> None:
+def test_a_source_works_from_any_directory(typed: str, source: str) -> None:
     assert resolve_source(typed, Path("/there")) == source

@@ -38,7 +38,7 @@ def source_of(address: str, pem: str | None = None) -> str:
     return f"{address}#{file}"
 
 
-def refusal_of(source: str) -> str:
+def error_of(source: str) -> str:
     with pytest.raises(UserFacingError) as raised:
         open_key(source, bytes)
     said = json.dumps(raised.value.to_json())
@@ -70,7 +70,7 @@ def impostor(monkeypatch: pytest.MonkeyPatch, answer: Callable[[socket.socket], 
         ("./hv:ci", "/srv/hv:ci"),
     ],
 )
-def test_the_public_half_is_found_from_any_folder(typed: str, kept: str) -> None:
+def test_the_public_half_is_found_from_any_directory(typed: str, kept: str) -> None:
     assert resolve_source(typed, Path("/srv")) == kept == resolve_source(kept, Path("/other"))
 
 
@@ -80,12 +80,12 @@ def test_the_public_half_is_read_without_the_service() -> None:
 
 @pytest.mark.parametrize("address", ["hv:ci", "hv:ci/0", "hv:ci/latest", "hv:../../sys/seal/1", "awskms:"])
 def test_an_address_names_one_key_for_good(address: str) -> None:
-    assert "Write it like" in refusal_of(source_of(address))
+    assert "Write it like" in error_of(source_of(address))
 
 
 def test_a_source_needs_a_file_with_a_public_key() -> None:
-    assert "Write it like" in refusal_of(resolve_source("hv:ci/1", Path()))
-    assert "holds no public Ed25519 or P-256 key" in refusal_of(source_of("hv:ci/1", "null"))
+    assert "Write it like" in error_of(resolve_source("hv:ci/1", Path()))
+    assert "holds no public Ed25519 or P-256 key" in error_of(source_of("hv:ci/1", "null"))
 
 
 @pytest.mark.slow
@@ -135,14 +135,14 @@ def test_a_running_program_outlasts_a_seal_and_takes_a_renewed_token(
 @pytest.mark.slow
 def test_a_service_that_is_away_is_said_to_be(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("VAULT_ADDR", f"http://alice:{TOKEN}@{free_address()}")
-    assert "cannot be reached" in refusal_of(source_of("hv:ci/1"))
+    assert "cannot be reached" in error_of(source_of("hv:ci/1"))
 
 
 @pytest.mark.slow
 def test_a_service_that_hangs_is_left(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(kms, "MAX_ANSWER_SECONDS", 1.0)
     with impostor(monkeypatch, lambda _: None):
-        assert "has not answered in time" in refusal_of(source_of("hv:ci/1"))
+        assert "has not answered in time" in error_of(source_of("hv:ci/1"))
 
 
 @pytest.mark.slow
@@ -160,13 +160,13 @@ def test_no_word_of_a_service_is_shown(
     text = json.dumps(body)
     head = f"HTTP/1.1 {status} No\r\nContent-Type: application/json\r\nContent-Length: {len(text)}\r\n\r\n"
     with impostor(monkeypatch, lambda link: link.sendall((head + text).encode())):
-        assert said in refusal_of(source_of("hv:ci/1"))
+        assert said in error_of(source_of("hv:ci/1"))
     assert capfd.readouterr() == ("", "")
 
 
 @pytest.mark.slow
 def test_a_missing_library_is_named() -> None:
-    assert "Install securesystemslib[azurekms]" in refusal_of(source_of("azurekms://acme.example/keys/ci/1"))
+    assert "Install securesystemslib[azurekms]" in error_of(source_of("azurekms://acme.example/keys/ci/1"))
 
 
 def test_a_child_that_reads_hostile_bytes_gets_no_login(

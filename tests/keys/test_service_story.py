@@ -43,7 +43,9 @@ def test_a_machine_joins_rotates_and_approves_with_its_key_in_vault(
         examined = team.run("ci", "doctor", ends=None)
     assert examined.exit
     assert "hv:story-ci/2 is sealed" in examined.text
-    assert not any(TOKEN.encode() in each.read_bytes() for each in team.folder.rglob("*") if each.is_file())
+    assert not any(
+        TOKEN.encode() in each.read_bytes() for each in team.directory.rglob("*") if each.is_file()
+    )
 
 
 def test_a_release_key_in_vault_signs_once_that_is_unsealed(team: ProcessOrg, vault: VaultServer) -> None:

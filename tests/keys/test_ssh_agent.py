@@ -86,9 +86,9 @@ def test_an_ssh_agent_that_answers_nonsense_is_not_believed(
                 caller.recv(1000)
                 caller.sendall(answer)
 
-    with tempfile.TemporaryDirectory() as folder, socket.socket(socket.AF_UNIX) as listener:
-        monkeypatch.setenv("SSH_AUTH_SOCK", f"{folder}/socket")
-        listener.bind(f"{folder}/socket")
+    with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as listener:
+        monkeypatch.setenv("SSH_AUTH_SOCK", f"{directory}/socket")
+        listener.bind(f"{directory}/socket")
         listener.listen()
         threading.Thread(target=serve, daemon=True).start()
         assert list_agent_keys() == []

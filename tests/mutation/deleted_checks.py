@@ -210,8 +210,8 @@ def main() -> int:
     )
     parser.add_argument("--fresh", action="store_true", help="discard the results of earlier runs")
     options = parser.parse_args()
-    folder = PROJECT / "build" / "mutation"
-    copy, cache_file, log = folder / "project", folder / "cache.json", folder / "pytest.log"
+    directory = PROJECT / "build" / "mutation"
+    copy, cache_file, log = directory / "project", directory / "cache.json", directory / "pytest.log"
     if options.fresh:
         cache_file.unlink(missing_ok=True)
     checks = make_instrumented_copy(PROJECT, copy, PACKAGES)
@@ -225,8 +225,8 @@ def main() -> int:
     caught = len(checks) - len(survivors)
     print(f"Tests caught {caught} of {len(checks)} deleted checks ({caught / len(checks):.1%}).")
     for check in survivors:
-        refusals = len(campaign.tests_refused_by(check))
-        print(f"Survivor: {check.name} (line {check.line}, refuses in {refusals} tests)")
+        errors = len(campaign.tests_refused_by(check))
+        print(f"Survivor: {check.name} (line {check.line}, refuses in {errors} tests)")
     problems = find_problems(len(checks), survivors, explanations)
     problems += [
         f"This test fails with all checks in place: {test}" for test in sorted(campaign.broken_tests)

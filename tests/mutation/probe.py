@@ -36,7 +36,7 @@ def is_deleted(check: str) -> bool:
 
 
 def condition(check: str, value: object, refuses_if: bool) -> object:
-    """Return the value of one part of a condition, and trace the check if that value causes a refusal."""
+    """Return the value of one part of a condition, and trace the check if that value causes an error."""
     if bool(value) is refuses_if:
         trace(check)
     return value

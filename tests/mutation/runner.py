@@ -41,7 +41,7 @@ class MutantResult(IntEnum):
     KILLED = 10
     """A test got another answer than it expects."""
     CRASHED = 11
-    """A test met an exception that is no refusal.  That kills, too, but says less about the test."""
+    """A test met an exception that is no error.  That kills, too, but says less about the test."""
     FAILED_AT_IMPORT = 12
     TIMED_OUT = -signal.SIGPROF
 

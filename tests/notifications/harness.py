@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An office with a courier on its own clock, and real receivers on loopback."""
+"""An org with a courier on its own clock, and real receivers on loopback."""
 
 import socket
 import ssl
@@ -83,28 +83,28 @@ class NotificationHarness(OrgWithFindings):
 class FakeHost:
     """What a courier uses of its coordinator."""
 
-    def __init__(self, office: NotificationHarness) -> None:
-        self.office, self.is_serving = office, True
+    def __init__(self, org: NotificationHarness) -> None:
+        self.org, self.is_serving = org, True
         self.papers, self.troubles = dict[str, bytes](), dict[str, str]()
 
     def now(self) -> datetime:
-        return self.office.now
+        return self.org.now
 
     @contextmanager
     def log(self) -> Iterator[tuple[LogState, LogHistory]]:
-        yield self.office.state, self.office.store
+        yield self.org.state, self.org.store
 
     def entries(self, start: int, **_: float) -> Sequence[StoredEntry]:
-        return self.office.store.entries[start:] if self.is_serving else ()
+        return self.org.store.entries[start:] if self.is_serving else ()
 
     def attachments(self, _: Collection[str]) -> Mapping[str, Attachment]:
-        return self.office.attachments
+        return self.org.attachments
 
     def proposals(self) -> Sequence[Proposal]:
-        return self.office.proposed
+        return self.org.proposed
 
     def has_published(self, _: str) -> bool:
-        return self.office.has_room
+        return self.org.has_room
 
     def recall(self, _: str, name: str) -> bytes | None:
         return self.papers.get(name)

@@ -55,11 +55,11 @@ WEBHOOK = 'kind = "webhook"\nsecret_file = "secret"\n'
 SLACK = 'kind = "slack"\nurl_file = "secret"\n'
 
 
-def channel_of(folder: Path, table: str, secret: str = SECRETS[0]) -> Channel:
-    (folder / "secret").write_text(secret + "\n")
-    (folder / "coordinator.toml").write_text(f"[notifications.it]\n{table}")
-    with reading_settings(folder / "coordinator.toml", "notifications") as fields:
-        return read_settings(fields, folder).channels["it"]
+def channel_of(directory: Path, table: str, secret: str = SECRETS[0]) -> Channel:
+    (directory / "secret").write_text(secret + "\n")
+    (directory / "coordinator.toml").write_text(f"[notifications.it]\n{table}")
+    with reading_settings(directory / "coordinator.toml", "notifications") as fields:
+        return read_settings(fields, directory).channels["it"]
 
 
 def failure_of(channel: Channel) -> str:
@@ -184,7 +184,7 @@ def test_a_receiver_that_redirects_refuses_or_drips_has_not_taken_it(
         (f'{MAIL}server = "mail:25"\nsecurity = "tls"\nto.bob = "b@x\\nBcc: c@x"', "", "one mail address"),
         (f'{WEBHOOK}url = "https://x"', "hunter2", "whsec_"),
         (f'{WEBHOOK}url = "https://x"', "\n".join(SECRETS), "whsec_"),
-        (f'{WEBHOOK}url = "https://x"\ncolour = 1', SECRETS[0], "colour"),
+        (f'{WEBHOOK}url = "https://x"\ncolour = 1', SECRETS[0], "color"),
         (SLACK, "ftp://hunter2", "http or https"),
         (f'{SLACK}authorities = "secret"', "hunter2", "certificates"),
     ],

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Who hears what, and when.  The office works from Monday to Friday, 09:00 to 17:00."""
+"""Who hears what, and when.  The org works from Monday to Friday, 09:00 to 17:00."""
 
 from datetime import UTC, datetime
 
@@ -11,7 +11,7 @@ from quorumseal.rules.calendar import BusinessCalendar
 from quorumseal.rules.notes import Extension, Reminder, Report
 from quorumseal_addons.notifications.reminders import reminder_times
 from tests.harness.documents import DAY, HOUR, MINUTE, names, need, rule, signer
-from tests.harness.in_memory_org import ASKERS, POLICY, TERMS
+from tests.harness.in_memory_org import ASKERS, POLICY, SETTINGS
 from tests.harness.keys import key
 from tests.harness.oidc_issuer import FakeOidcIssuer
 from tests.harness.table_tests import for_each_row
@@ -24,34 +24,34 @@ WITH_PHONE = (*POLICY.signers, signer("erin/phone", "security"))
 
 
 def test_approvers_are_asked_at_once_at_any_hour_and_only_once() -> None:
-    office = NotificationHarness(at=SATURDAY_NIGHT)
-    office.ask()
-    assert office.told() == {"Decide on widget 1.0": "alice bob carol dan"}
-    assert office.message("carol").command == "quorumseal review widget@1.0"
-    assert office.message("carol").link == "https://releases.acme.example/releases/widget/1.0"
-    assert office.told(HOUR) == {}
+    org = NotificationHarness(at=SATURDAY_NIGHT)
+    org.ask()
+    assert org.told() == {"Decide on widget 1.0": "alice bob carol dan"}
+    assert org.message("carol").command == "quorumseal review widget@1.0"
+    assert org.message("carol").link == "https://releases.acme.example/releases/widget/1.0"
+    assert org.told(HOUR) == {}
 
 
 def test_a_requester_who_counts_is_asked_only_if_they_have_not_approved_after_a_minute() -> None:
-    office = NotificationHarness()
-    office.release()
-    office.ask("alice", "revoke")
+    org = NotificationHarness()
+    org.release()
+    org.ask("alice", "revoke")
     subject = "Urgent: decide whether to revoke widget 1.0"
-    assert office.told() == {subject: "bob carol dan"}
-    assert office.told(MINUTE) == {subject: "alice"}
+    assert org.told() == {subject: "bob carol dan"}
+    assert org.told(MINUTE) == {subject: "alice"}
 
 
 def test_a_phone_is_asked_after_the_agents_and_hears_only_the_kinds_of_what_they_found() -> None:
-    office = NotificationHarness(signers=WITH_PHONE)
-    asked = office.ask(notes=office.because("LURE"))
-    assert office.told() == {"Decide on widget 1.0": "alice bob carol dan"}
+    org = NotificationHarness(signers=WITH_PHONE)
+    asked = org.ask(notes=org.because("LURE"))
+    assert org.told() == {"Decide on widget 1.0": "alice bob carol dan"}
     found = (
         Finding(code=code, mark=Severity.ALARM, says="LURE", quotes=("LURE",))
         for code in ("install-script", "tests-failed", "lure.example")
     )
-    office.approve(asked, "alice", notes=office.found(*found, why="LURE"))
-    assert office.told() == {"Decide on widget 1.0: 3 warnings": "erin"}
-    message = office.message("erin")
+    org.approve(asked, "alice", notes=org.found(*found, why="LURE"))
+    assert org.told() == {"Decide on widget 1.0: 3 warnings": "erin"}
+    message = org.message("erin")
     assert message.notification.paragraphs[0].splitlines()[1:] == [
         "alice approved despite 3 warnings.",
         "Approvers were warned:",
@@ -65,109 +65,107 @@ def test_a_phone_is_asked_after_the_agents_and_hears_only_the_kinds_of_what_they
 
 
 def test_a_phones_link_goes_nowhere_where_several_people_read() -> None:
-    office = NotificationHarness()
-    office.inbox.is_personal = False
-    office.ask()
-    office.told()
-    assert office.message("bob").link == "https://releases.acme.example/releases/widget/1.0"
+    org = NotificationHarness()
+    org.inbox.is_personal = False
+    org.ask()
+    org.told()
+    assert org.message("bob").link == "https://releases.acme.example/releases/widget/1.0"
 
 
 def test_every_member_hears_of_each_step_of_a_break_glass_at_any_hour() -> None:
-    office = NotificationHarness(at=SATURDAY_NIGHT, signers=WITH_PHONE)
+    org = NotificationHarness(at=SATURDAY_NIGHT, signers=WITH_PHONE)
     all_of_them = "alice audit bob carol dan erin rita"
-    asked = office.ask(action="break-glass", notes=office.because("LURE"))
-    assert office.told() == {
+    asked = org.ask(action="break-glass", notes=org.because("LURE"))
+    assert org.told() == {
         "Break-glass: decide now on widget 1.0": "alice bob carol dan",
         "Break-glass: widget 1.0 is asked for": "audit erin rita",
     }
-    office.approve(asked)
-    assert office.told() == {
+    org.approve(asked)
+    assert org.told() == {
         "Break-glass: widget 1.0 goes out at 02:11 UTC unless you veto": "bob dan erin",
         "Break-glass: widget 1.0 goes out at 02:11 UTC unless somebody vetoes": "alice audit carol rita",
     }
-    assert (office.message("erin").link or "").endswith("/erin")
-    assert "LURE" not in repr(office.inbox.messages)
-    office.wait(10 * MINUTE)
-    assert office.told(MINUTE) == {"Break-glass waits for a witness: widget 1.0": all_of_them}
-    office.look()
+    assert (org.message("erin").link or "").endswith("/erin")
+    assert "LURE" not in repr(org.inbox.messages)
+    org.wait(10 * MINUTE)
+    assert org.told(MINUTE) == {"Break-glass waits for a witness: widget 1.0": all_of_them}
+    org.look()
     counts = "Break-glass: widget 1.0 counts until 24 Nov 2026, 02:01 UTC, unless it is ratified"
-    assert office.told() == {counts: all_of_them}
-    assert office.told(2 * DAY) == {}
-    assert office.told(7 * HOUR) == {
+    assert org.told() == {counts: all_of_them}
+    assert org.told(2 * DAY) == {}
+    assert org.told(7 * HOUR) == {
         f"Reminder: {counts}": all_of_them,
         "Report on the break-glass of widget 1.0": "alice carol rita",
     }
-    assert office.told(DAY) == {
+    assert org.told(DAY) == {
         "Do not use widget 1.0: its break-glass has lapsed": all_of_them,
         "Late: the report on the break-glass of widget 1.0": "alice audit carol rita",
     }
 
 
 def test_everybody_hears_of_a_veto_and_of_a_ratification() -> None:
-    office = NotificationHarness()
-    office.reject(office.ask(action="break-glass"), "dan")
-    assert office.told() == {"The break-glass of widget 1.0 was rejected by dan": EVERYBODY}
-    office.declare(
-        Report, "alice", request=office.release("2.0", "break-glass").digest, text=office.attach("x")
-    )
-    office.release("2.0")
-    assert office.told(MINUTE) == {"Ratified: widget 2.0": EVERYBODY}
-    assert office.told(5 * DAY) == {}
+    org = NotificationHarness()
+    org.reject(org.ask(action="break-glass"), "dan")
+    assert org.told() == {"The break-glass of widget 1.0 was rejected by dan": EVERYBODY}
+    org.declare(Report, "alice", request=org.release("2.0", "break-glass").digest, text=org.attach("x"))
+    org.release("2.0")
+    assert org.told(MINUTE) == {"Ratified: widget 2.0": EVERYBODY}
+    assert org.told(5 * DAY) == {}
 
 
 def test_published_is_said_only_once_the_bundle_is_witnessed_and_in_its_places() -> None:
-    office = NotificationHarness()
-    office.approve(office.ask())
-    assert office.told() == {}
-    assert office.told(MINUTE) == {"Waits for a witness: widget 1.0": "alice bob carol rita"}
-    office.has_room = False
-    office.look()
-    assert office.told(MINUTE) == {}
-    office.has_room = True
-    assert office.told(MINUTE) == {"Published: widget 1.0": "rita"}
+    org = NotificationHarness()
+    org.approve(org.ask())
+    assert org.told() == {}
+    assert org.told(MINUTE) == {"Waits for a witness: widget 1.0": "alice bob carol rita"}
+    org.has_room = False
+    org.look()
+    assert org.told(MINUTE) == {}
+    org.has_room = True
+    assert org.told(MINUTE) == {"Published: widget 1.0": "rita"}
 
 
 def test_published_is_never_said_together_with_do_not_use() -> None:
-    office = NotificationHarness()
-    office.release()  # its witness came to revoke it
-    assert office.told() == {}
-    asked = office.ask(action="revoke")
-    assert office.told() == {"Urgent: decide whether to revoke widget 1.0": "alice bob carol dan"}
-    office.approve(asked)
-    assert office.told(MINUTE) == {"Do not use widget 1.0": EVERYBODY}
+    org = NotificationHarness()
+    org.release()  # its witness came to revoke it
+    assert org.told() == {}
+    asked = org.ask(action="revoke")
+    assert org.told() == {"Urgent: decide whether to revoke widget 1.0": "alice bob carol dan"}
+    org.approve(asked)
+    assert org.told(MINUTE) == {"Do not use widget 1.0": EVERYBODY}
 
 
 def test_everybody_hears_of_a_hold_and_that_it_has_ended() -> None:
-    office = NotificationHarness(at=MONDAY)
-    office.release()
-    office.release(action="hold")
-    assert office.told() == {"Do not use widget 1.0": EVERYBODY}
-    assert office.told(2 * DAY) == {"Reminder: Do not use widget 1.0": EVERYBODY}
-    assert office.told(2 * DAY) == {"The hold of widget 1.0 has ended": EVERYBODY}
+    org = NotificationHarness(at=MONDAY)
+    org.release()
+    org.release(action="hold")
+    assert org.told() == {"Do not use widget 1.0": EVERYBODY}
+    assert org.told(2 * DAY) == {"Reminder: Do not use widget 1.0": EVERYBODY}
+    assert org.told(2 * DAY) == {"The hold of widget 1.0 has ended": EVERYBODY}
 
 
 def test_reminders_come_in_working_time_and_only_to_those_who_can_help() -> None:
-    office = NotificationHarness(at=SATURDAY_NIGHT)
-    office.approve(office.ask(), "alice")
-    office.told()
-    assert office.told(2 * DAY + 6 * HOUR) == {}
-    assert office.told(HOUR) == {
+    org = NotificationHarness(at=SATURDAY_NIGHT)
+    org.approve(org.ask(), "alice")
+    org.told()
+    assert org.told(2 * DAY + 6 * HOUR) == {}
+    assert org.told(HOUR) == {
         "Reminder: Decide on widget 1.0": "carol dan",
         "Still open: the release of widget 1.0": "rita",
     }
-    assert office.told(6 * HOUR) == {"Reminder: Decide on widget 1.0": "carol dan"}
-    assert office.told(DAY) == {"widget 1.0 expired": "rita"}
+    assert org.told(6 * HOUR) == {"Reminder: Decide on widget 1.0": "carol dan"}
+    assert org.told(DAY) == {"widget 1.0 expired": "rita"}
 
 
 def test_the_requesters_reminder_and_a_new_deadline_are_passed_on() -> None:
-    office = NotificationHarness(at=MONDAY)
-    asked = office.approve(office.ask(), "alice")
-    office.told()
-    office.wait(2 * HOUR)
-    office.declare(Reminder, "rita", request=asked.digest)
-    assert office.told() == {"Reminder: Decide on widget 1.0": "carol dan"}
-    office.declare(Extension, "rita", request=asked.digest, deadline=MONDAY + 4 * DAY)
-    assert office.told() == {"Reminder: Decide on widget 1.0": "carol dan"}
+    org = NotificationHarness(at=MONDAY)
+    asked = org.approve(org.ask(), "alice")
+    org.told()
+    org.wait(2 * HOUR)
+    org.declare(Reminder, "rita", request=asked.digest)
+    assert org.told() == {"Reminder: Decide on widget 1.0": "carol dan"}
+    org.declare(Extension, "rita", request=asked.digest, deadline=MONDAY + 4 * DAY)
+    assert org.told() == {"Reminder: Decide on widget 1.0": "carol dan"}
 
 
 @for_each_row(
@@ -189,114 +187,112 @@ def test_reminders_come_at_half_time_and_in_the_last_working_hours(
 
 
 def test_the_root_hears_of_a_proposal_and_everybody_of_a_policy_and_of_a_block() -> None:
-    office = NotificationHarness()
-    office.proposed = [office.propose("alice")]
-    assert office.told(MINUTE) == {"Decide on a new policy for acme": "bob carol"}
-    office.change()
-    assert office.told() == {"acme has a new policy": EVERYBODY}
-    office.block("dan", "alice bob")
-    assert office.told() == {"A key of dan is blocked": EVERYBODY}
+    org = NotificationHarness()
+    org.proposed = [org.propose("alice")]
+    assert org.told(MINUTE) == {"Decide on a new policy for acme": "bob carol"}
+    org.change()
+    assert org.told() == {"acme has a new policy": EVERYBODY}
+    org.block("dan", "alice bob")
+    assert org.told() == {"A key of dan is blocked": EVERYBODY}
 
 
 def test_the_signers_of_a_proposal_hear_that_another_policy_made_it_stale() -> None:
-    office = NotificationHarness()
-    office.proposed = [office.propose("carol", expires=office.now + 9 * DAY), office.propose("alice")]
-    office.told(MINUTE)
-    office.change()
-    office.proposed = []
-    office.restart()
-    assert office.told() == {
+    org = NotificationHarness()
+    org.proposed = [org.propose("carol", expires=org.now + 9 * DAY), org.propose("alice")]
+    org.told(MINUTE)
+    org.change()
+    org.proposed = []
+    org.restart()
+    assert org.told() == {
         "acme has a new policy": EVERYBODY,
         "A proposal that you signed was not adopted": "carol",
     }
-    assert office.told(MINUTE) == {}
+    assert org.told(MINUTE) == {}
 
 
 def test_the_root_is_told_in_working_time_that_the_policy_will_expire() -> None:
-    office = NotificationHarness(at=MONDAY, expires=MONDAY + 65 * DAY)
+    org = NotificationHarness(at=MONDAY, expires=MONDAY + 65 * DAY)
     expires = "The policy of acme expires on 27 Jan 2027"
-    assert office.told(5 * DAY + HOUR) == {}
-    assert office.told(2 * DAY) == {expires: "alice bob carol"}
-    assert office.told(51 * DAY) == {f"Reminder: {expires}": "alice bob carol"}
-    assert office.told(7 * DAY) == {"The policy of acme expired on 27 Jan 2027": "alice bob carol"}
+    assert org.told(5 * DAY + HOUR) == {}
+    assert org.told(2 * DAY) == {expires: "alice bob carol"}
+    assert org.told(51 * DAY) == {f"Reminder: {expires}": "alice bob carol"}
+    assert org.told(7 * DAY) == {"The policy of acme expired on 27 Jan 2027": "alice bob carol"}
 
 
-def test_a_drill_says_so() -> None:
-    office = NotificationHarness(notes=replace(TERMS, drill=True).to_json())
-    office.ask()
-    assert [*office.told()] == ["Drill: Decide on widget 1.0"]
+def test_a_demo_says_so() -> None:
+    org = NotificationHarness(notes=replace(SETTINGS, drill=True).to_json())
+    org.ask()
+    assert [*org.told()] == ["Demo: Decide on widget 1.0"]
 
 
 def test_a_revocation_says_how_consumers_learn_of_it_and_that_other_tools_do_not() -> None:
-    office = NotificationHarness(release_keys=(ReleaseKey(key=key("release"), products=names("widget")),))
-    office.release()
-    office.release(action="revoke")
-    office.told()
-    said = " ".join(office.message("bob").notification.paragraphs)
+    org = NotificationHarness(release_keys=(ReleaseKey(key=key("release"), products=names("widget")),))
+    org.release()
+    org.release(action="revoke")
+    org.told()
+    said = " ".join(org.message("bob").notification.paragraphs)
     assert ("status.json" in said, "Take widget@1.0.signatures off" in said) == (True, True)
 
 
 def test_nobody_is_asked_to_decide_for_everyone() -> None:
-    office = NotificationHarness(
-        rules=(rule("release", (need("everyone", 2),), ASKERS),), signers=IN_EVERYONE
-    )
-    office.ask()
-    office.told()
-    assert office.message("bob").notification.paragraphs[0].startswith("rita asks you to decide by ")
+    org = NotificationHarness(rules=(rule("release", (need("everyone", 2),), ASKERS),), signers=IN_EVERYONE)
+    org.ask()
+    org.told()
+    assert org.message("bob").notification.paragraphs[0].startswith("rita asks you to decide by ")
 
 
 def test_people_are_still_called_to_veto_under_settings_that_this_version_cannot_read() -> None:
-    office = NotificationHarness()
-    office.release("0.9", "break-glass")
-    office.change_by_newer_version()
-    office.told()
-    office.force_request("rita", "break-glass")
-    assert office.told()["Break-glass: decide now on widget 1.0"] == "alice bob carol dan"
-    assert not office.host.troubles
+    org = NotificationHarness()
+    org.release("0.9", "break-glass")
+    org.change_by_newer_version()
+    org.told()
+    org.force_request("rita", "break-glass")
+    assert org.told()["Break-glass: decide now on widget 1.0"] == "alice bob carol dan"
+    assert not org.host.troubles
 
 
 def test_a_policy_change_sends_each_person_one_message_about_all_interrupted_requests() -> None:
-    office = NotificationHarness()
-    requests = [office.approve(office.ask(version=version), "alice") for version in ("1.0", "2.0", "3.0")]
-    office.told()
-    office.change()
-    assert office.told(MINUTE) == {
+    org = NotificationHarness()
+    requests = [org.approve(org.ask(version=version), "alice") for version in ("1.0", "2.0", "3.0")]
+    org.told()
+    org.change()
+    assert org.told(MINUTE) == {
         "acme has a new policy": EVERYBODY,
         "Resume 3 requests after a policy change": "rita",
     }
-    assert office.inbox.messages[-1].command == "quorumseal request --reapprove"
+    assert org.inbox.messages[-1].command == "quorumseal request --reapprove"
     for request in requests:
-        office.resume(request)
-    assert office.told(MINUTE) == {
+        org.resume(request)
+    assert org.told(MINUTE) == {
         "Renew your approval of 3 requests after a policy change": "alice",
         **{f"Decide on widget {request.version}": "bob carol dan" for request in requests},
     }
-    assert office.message("alice").command == "quorumseal approve --reapprove"
-    assert office.told(MINUTE) == {}
+    assert org.message("alice").command == "quorumseal approve --reapprove"
+    assert org.told(MINUTE) == {}
 
 
 def test_a_phone_approver_gets_a_new_link_and_a_request_that_cannot_be_resumed_is_reported() -> None:
-    office = NotificationHarness(
+    org = NotificationHarness(
         signers=WITH_PHONE, rules=(rule("release", (need("engineering"), need("security", 2)), ASKERS),)
     )
-    request = office.approve(office.ask(), "alice erin/phone")
-    office.reject(office.ask(version="2.0"), "bob")
-    office.told()
-    office.change()
-    assert office.told(MINUTE)["widget 2.0 was interrupted by a policy change"] == "rita"
-    resumed = office.approve(office.resume(request), "alice bob")
-    office.told()
-    assert (office.message("erin").link or "").endswith(f"/#{resumed.digest.removeprefix('sha256:')}/erin")
+    request = org.approve(org.ask(), "alice erin/phone")
+    org.reject(org.ask(version="2.0"), "bob")
+    org.told()
+    org.change()
+    assert org.told(MINUTE)["widget 2.0 was interrupted by a policy change"] == "rita"
+    resumed = org.approve(org.resume(request), "alice bob")
+    org.told()
+    assert (org.message("erin").link or "").endswith(f"/#{resumed.digest.removeprefix('sha256:')}/erin")
 
 
 def test_the_person_behind_a_job_hears_only_if_the_coordinator_has_not_resumed_it() -> None:
-    office = NotificationHarness(notes=FakeOidcIssuer().terms(machine="ci").to_json())
-    first, _ = (office.ask("ci", version=version, on_behalf_of="rita") for version in ("1.0", "2.0"))
-    office.told()
-    office.change()
-    assert office.told() == {"acme has a new policy": EVERYBODY}
-    office.resume(first)
-    told = office.told()
+    org = NotificationHarness(notes=FakeOidcIssuer().settings(machine="ci").to_json())
+    first, _ = (org.ask("ci", version=version, on_behalf_of="rita") for version in ("1.0", "2.0"))
+    org.told()
+    org.change()
+    assert org.told() == {"acme has a new policy": EVERYBODY}
+    org.resume(first)
+    told = org.told()
     assert [subject for subject in told if "rita" in told[subject]] == [
         "Rerun the CI jobs of 1 request after a policy change"
     ]

@@ -9,9 +9,9 @@ from quorumseal.errors import QuorumsealError
 
 
 def refuses(kind: type[QuorumsealError], detail: str) -> pytest.RaisesExc[QuorumsealError]:
-    """Expect a refusal of this kind, in whose detail the pattern is found."""
+    """Expect an error of this kind, in whose detail the pattern is found."""
 
-    def has_detail(refusal: QuorumsealError) -> bool:
-        return re.search(detail, str(refusal.facts["detail"])) is not None
+    def has_detail(error: QuorumsealError) -> bool:
+        return re.search(detail, str(error.facts["detail"])) is not None
 
     return pytest.raises(kind, check=has_detail)

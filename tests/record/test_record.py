@@ -27,32 +27,32 @@ def steps(record: ReleaseRecord) -> str:
     return "; ".join(f"{each.do} {' '.join(each.who)}" for each in record.next)
 
 
-def steal_from_dan(office: OrgWithFindings) -> None:
-    office.release(by="alice dan")
+def steal_from_dan(org: OrgWithFindings) -> None:
+    org.release(by="alice dan")
     others = tuple(each for each in POLICY.signers if each.name != "dan")
-    office.change(signers=others, revoked_keys=revoked_keys("dan"))
+    org.change(signers=others, revoked_keys=revoked_keys("dan"))
 
 
-def forget(office: OrgWithFindings) -> None:
+def forget(org: OrgWithFindings) -> None:
     """Start a new log that inherits nothing."""
-    office.change()
-    office.adopt(replace(office.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
+    org.change()
+    org.adopt(replace(org.propose(log=witnessed_log(origin="acme/2"), seen=FIRST_HEAD), inherited=()))
 
 
 def then(*acts: Callable[[OrgWithFindings], object]) -> Callable[[OrgWithFindings], object]:
-    return lambda office: [act(office) for act in acts]
+    return lambda org: [act(org) for act in acts]
 
 
 def released(action: str = "release", **changes: Any) -> Callable[[OrgWithFindings], object]:
-    return lambda office: office.release("1.0", action, **changes)
+    return lambda org: org.release("1.0", action, **changes)
 
 
 def asked(action: str = "release") -> Callable[[OrgWithFindings], object]:
-    return lambda office: office.ask("rita", action)
+    return lambda org: org.ask("rita", action)
 
 
 def later(days: int) -> Callable[[OrgWithFindings], object]:
-    return lambda office: office.wait(days * DAY)
+    return lambda org: org.wait(days * DAY)
 
 
 REPORT, RATIFY = "report alice carol rita", f"ratify {PEOPLE}"
@@ -124,29 +124,29 @@ STORIES = [
 def test_a_record_says_how_a_release_stands_and_who_can_do_what(
     title: str, story: Callable[[OrgWithFindings], object], state: str, next_steps: str
 ) -> None:
-    story(office := OrgWithFindings())
-    record = office.record()
+    story(org := OrgWithFindings())
+    record = org.record()
     assert (record.verdict.state, steps(record)) == (state, next_steps), title
     assert json.dumps(plain(record))
 
 
 def test_a_deadline_passes_without_a_coordinator_but_a_veto_window_commits_nothing() -> None:
-    office = OrgWithFindings()
-    office.ask()
-    office.approve(office.ask("rita", "break-glass", "2.0"))
-    office.now += HOUR
-    assert office.record("2.0").verdict.state == "waiting"
-    office.now += 3 * DAY
-    assert (office.record().verdict.state, office.record().awaits("alice")) == ("expired", False)
+    org = OrgWithFindings()
+    org.ask()
+    org.approve(org.ask("rita", "break-glass", "2.0"))
+    org.now += HOUR
+    assert org.record("2.0").verdict.state == "waiting"
+    org.now += 3 * DAY
+    assert (org.record().verdict.state, org.record().awaits("alice")) == ("expired", False)
 
 
 def test_only_who_signed_a_no_is_named_for_an_ending() -> None:
-    office = OrgWithFindings()
-    office.reject(office.reject(office.ask(), "alice"), "carol")
-    office.reject(office.reject(office.ask(), "alice"), "bob")
-    office.reject(office.ask(), "rita")
-    office.force("abort", {"ending": "rejected"}, office.ask())
-    assert [each.ended_by for each in office.record().requests] == [
+    org = OrgWithFindings()
+    org.reject(org.reject(org.ask(), "alice"), "carol")
+    org.reject(org.reject(org.ask(), "alice"), "bob")
+    org.reject(org.ask(), "rita")
+    org.force("abort", {"ending": "rejected"}, org.ask())
+    assert [each.ended_by for each in org.record().requests] == [
         ("carol",),
         ("alice", "bob"),
         ("rita",),
@@ -155,11 +155,11 @@ def test_only_who_signed_a_no_is_named_for_an_ending() -> None:
 
 
 def test_a_request_tells_who_asked_for_what_and_who_sits_where() -> None:
-    office = OrgWithFindings()
-    evidence = Evidence(name="tests.xml", attachment=office.attach("<tests/>"))
-    request = office.ask("ci", on_behalf_of="rita", notes=office.because("Faster", evidence=(evidence,)))
-    office.approve(request, "alice", notes=office.found(SCRIPT, why="Our helper"))
-    record = office.record()
+    org = OrgWithFindings()
+    evidence = Evidence(name="tests.xml", attachment=org.attach("<tests/>"))
+    request = org.ask("ci", on_behalf_of="rita", notes=org.because("Faster", evidence=(evidence,)))
+    org.approve(request, "alice", notes=org.found(SCRIPT, why="Our helper"))
+    record = org.record()
     main = record.request(request.digest)
     assert (main.requester, main.by_machine, main.reason, main.missing) == ("rita", "ci", "Faster", 1)
     [alice], awaited = main.seats[0].signed, main.seats[1].awaits
@@ -172,22 +172,22 @@ def test_a_request_tells_who_asked_for_what_and_who_sits_where() -> None:
     assert [each.name for each in (*record.files, *record.evidence)] == ["widget.tar.gz", "tests.xml"]
     assert (record.verdict.alarms, record.verdict.until) == (1, START + 3 * DAY)
     assert record.awaits("dan")
-    assert evidence.attachment not in digests_to_read([office.case(request)])
+    assert evidence.attachment not in digests_to_read([org.case(request)])
 
 
 def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
-    office = OrgWithFindings()
-    urgent = office.release(action="break-glass")
-    ratification = office.ask()
-    office.declare(Extension, "rita", request=ratification.digest, deadline=START + 5 * DAY)
-    office.declare(Reminder, "rita", request=ratification.digest)
-    office.reject(ratification, "bob")
-    office.now += MINUTE
-    office.declare(Report, "alice", request=urgent.digest, text=office.attach("A certificate"))
-    office.now += MINUTE
-    office.reject(ratification, "rita")
-    office.release(action="revoke")
-    record = office.record()
+    org = OrgWithFindings()
+    urgent = org.release(action="break-glass")
+    ratification = org.ask()
+    org.declare(Extension, "rita", request=ratification.digest, deadline=START + 5 * DAY)
+    org.declare(Reminder, "rita", request=ratification.digest)
+    org.reject(ratification, "bob")
+    org.now += MINUTE
+    org.declare(Report, "alice", request=urgent.digest, text=org.attach("A certificate"))
+    org.now += MINUTE
+    org.reject(ratification, "rita")
+    org.release(action="revoke")
+    record = org.record()
     assert [" ".join(filter(None, (each.who, each.what, each.wrote))) for each in record.timeline] == [
         "rita asked for the break-glass",
         "alice approved the break-glass",
@@ -210,110 +210,108 @@ def test_the_timeline_has_all_ceremonies_in_the_order_of_the_log() -> None:
 
 
 def test_findings_add_up_and_what_a_member_calls_proved_is_their_claim() -> None:
-    office = OrgWithFindings()
-    request = office.approve(office.ask(), "alice", notes=office.found(BUILT))
-    office.approve(request, "carol", notes=office.found(BUILT, SCRIPT))
-    assert [(each.finding.code, each.finding.mark, each.signed_by) for each in office.record().findings] == [
+    org = OrgWithFindings()
+    request = org.approve(org.ask(), "alice", notes=org.found(BUILT))
+    org.approve(request, "carol", notes=org.found(BUILT, SCRIPT))
+    assert [(each.finding.code, each.finding.mark, each.signed_by) for each in org.record().findings] == [
         ("script", Severity.ALARM, ("carol",)),
         ("built", Severity.CLAIM, ("alice", "carol")),
     ]
 
 
 def test_asking_again_washes_no_warning_away_but_other_files_have_their_own() -> None:
-    office = OrgWithFindings()
-    office.submit(rejection("carol", first := office.ask(), office.now, ""))
-    office.reject(office.approve(first, "alice", notes=office.found(SCRIPT)), "rita")
-    again = office.ask()
-    assert office.record().verdict.alarms == 1
-    office.reject(again, "rita")
-    office.ask(artifacts=(subject(content=b"mended"),))
-    assert office.record().findings == ()
+    org = OrgWithFindings()
+    org.submit(rejection("carol", first := org.ask(), org.now, ""))
+    org.reject(org.approve(first, "alice", notes=org.found(SCRIPT)), "rita")
+    again = org.ask()
+    assert org.record().verdict.alarms == 1
+    org.reject(again, "rita")
+    org.ask(artifacts=(subject(content=b"mended"),))
+    assert org.record().findings == ()
 
 
 def test_a_calmer_second_approval_takes_no_warning_back() -> None:
-    office = OrgWithFindings()
-    request = office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
-    office.force(
-        "statement", approval("alice", request, office.now, ROLES, notes=office.found()).to_json(), request
-    )
-    assert office.record().requests[0].seats[0].signed[0].despite == ("script",)
+    org = OrgWithFindings()
+    request = org.approve(org.ask(), "alice", notes=org.found(SCRIPT))
+    org.force("statement", approval("alice", request, org.now, ROLES, notes=org.found()).to_json(), request)
+    assert org.record().requests[0].seats[0].signed[0].despite == ("script",)
 
 
 def test_one_member_cannot_add_findings_without_end() -> None:
-    office = OrgWithFindings()
+    org = OrgWithFindings()
     for attempt in range(3):
         flood = (Finding(code=f"c{attempt}-{each}", mark=Severity.ALARM, says="x") for each in range(40))
-        office.reject(office.approve(office.ask(), "alice", notes=office.found(*flood)), "rita")
-    assert len(office.record().findings) == 40
+        org.reject(org.approve(org.ask(), "alice", notes=org.found(*flood)), "rita")
+    assert len(org.record().findings) == 40
 
 
 @for_each_row("fate", ["unnamed", "withheld", "changed", "unreadable"])
 def test_findings_that_are_missing_are_an_alarm(fate: str) -> None:
-    office = OrgWithFindings()
-    digest = office.attach("{}") if fate == "unreadable" else office.found(SCRIPT)["findings"]
-    office.approve(
-        office.ask(), "alice", notes=None if fate == "unnamed" else DecisionNotes(findings=digest).to_json()
+    org = OrgWithFindings()
+    digest = org.attach("{}") if fate == "unreadable" else org.found(SCRIPT)["findings"]
+    org.approve(
+        org.ask(), "alice", notes=None if fate == "unnamed" else DecisionNotes(findings=digest).to_json()
     )
     if fate == "withheld":
-        del office.attachments[digest]
+        del org.attachments[digest]
     if fate == "changed":
-        office.attachments[digest] = office.attachments[office.found()["findings"]]
-    record = office.record()
+        org.attachments[digest] = org.attachments[org.found()["findings"]]
+    record = org.record()
     assert [each.finding for each in record.findings] == [MISSING_FINDINGS]
     assert record.requests[0].seats[0].signed[0].despite == ("findings-missing",)
 
 
 def test_a_text_is_bounded_and_said_to_be_missing_if_it_is_not_the_signed_one() -> None:
-    office = OrgWithFindings()
-    office.ask(notes=(notes := office.because("é" * 100_000)))
-    assert office.record().requests[0].reason == "é" * 3999 + "…"
-    office.attachments[notes["reason"]] = Attachment.of(b"All is well", salt=bytes(16))
-    assert office.record().requests[0].reason == MISSING_TEXT
+    org = OrgWithFindings()
+    org.ask(notes=(notes := org.because("é" * 100_000)))
+    assert org.record().requests[0].reason == "é" * 3999 + "…"
+    org.attachments[notes["reason"]] = Attachment.of(b"All is well", salt=bytes(16))
+    assert org.record().requests[0].reason == MISSING_TEXT
 
 
 @for_each_row("action", ["hold", "revoke"])
 def test_a_release_is_stopped_once_it_is_held_or_revoked(action: str) -> None:
-    office = OrgWithFindings()
-    office.release()
-    assert not office.record().is_stopped
-    office.release(action=action)
-    assert office.record().is_stopped
+    org = OrgWithFindings()
+    org.release()
+    assert not org.record().is_stopped
+    org.release(action=action)
+    assert org.record().is_stopped
 
 
 def test_a_phone_is_named_for_a_finding_only_where_nobody_else_is() -> None:
-    office = OrgWithFindings()
-    office.approve(office.approve(office.ask(), "bob/phone"), "carol")
-    (request,) = office.record().requests
+    org = OrgWithFindings()
+    org.approve(org.approve(org.ask(), "bob/phone"), "carol")
+    (request,) = org.record().requests
     for signed_by, finders in (("bob", "carol"), ("carol",)), (("bob",), ("bob",)):
         assert request.as_found(SharedFinding(finding=SCRIPT, signed_by=signed_by)).signed_by == finders
 
 
 def test_a_record_says_that_notes_are_unreadable_and_still_names_who_can_veto() -> None:
-    office = OrgWithFindings()
-    office.change_by_newer_version()
-    request = office.force_request("rita", "break-glass", notes={"future_field": 1})
+    org = OrgWithFindings()
+    org.change_by_newer_version()
+    request = org.force_request("rita", "break-glass", notes={"future_field": 1})
     for name in ("alice", "carol"):
-        signed = approval(name, request, office.now, ROLES, notes={"future_field": 1})
-        office.force("statement", signed.to_json(), request)
-    record = office.record()
+        signed = approval(name, request, org.now, ROLES, notes={"future_field": 1})
+        org.force("statement", signed.to_json(), request)
+    record = org.record()
     assert {event.wrote for event in record.timeline} == {UNREADABLE_TEXT}
     assert [shared.finding.code for shared in record.findings] == ["findings-missing"]
     assert [(step.do, step.who) for step in record.next] == [(PendingAction.VETO, ("bob", "dan"))]
 
 
 def test_a_record_names_who_resumes_and_who_renews_after_a_policy_change() -> None:
-    office = OrgWithFindings(notes=FakeOidcIssuer().terms(machine="ci").to_json())
-    request = office.approve(office.ask(), "alice", notes={})
-    original = office.case(request).ceremony.decisions[0].decision.digest
-    office.ask("ci", on_behalf_of="bob")
-    office.change()
-    assert [(step.do, step.who) for step in office.record().next] == [
+    org = OrgWithFindings(notes=FakeOidcIssuer().settings(machine="ci").to_json())
+    request = org.approve(org.ask(), "alice", notes={})
+    original = org.case(request).ceremony.decisions[0].decision.digest
+    org.ask("ci", on_behalf_of="bob")
+    org.change()
+    assert [(step.do, step.who) for step in org.record().next] == [
         (PendingAction.RESUME, ("rita",)),
         (PendingAction.RERUN_JOB, ("bob",)),
     ]
-    resumed = office.resume(request)
-    assert (office.record().next[-1].do, office.record().next[-1].who) == (PendingAction.RENEW, ("alice",))
-    office.approve(resumed, "alice", "engineering", notes={"renews": original})
-    record = office.record()
+    resumed = org.resume(request)
+    assert (org.record().next[-1].do, org.record().next[-1].who) == (PendingAction.RENEW, ("alice",))
+    org.approve(resumed, "alice", "engineering", notes={"renews": original})
+    record = org.record()
     assert record.request(resumed.digest).seats[0].signed[0].is_renewed
     assert record.timeline[-1].what == "renewed their approval without a new review"

@@ -61,6 +61,6 @@ def _send(laptop: Path, draft: Callable[[Agent], Statement]) -> str | None:
             statement = draft(agent)
             attachments = agent.attachments(attachments_of(statement))
             agent.link.submit(sign_draft(agent, statement), [*attachments.values()])
-        except QuorumsealError as refusal:
-            return refusal.code
+        except QuorumsealError as error:
+            return error.code
     return None

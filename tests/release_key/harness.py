@@ -25,17 +25,19 @@ def listing(label: str = "release", products: str = "widget") -> tuple[ReleaseKe
 
 
 class ReleaseKeyHarness:
-    def __init__(self, folder: Path, label: str = "release", *, at: datetime = START, **changes: Any) -> None:
-        self.office = InMemoryOrg(at=at, release_keys=listing(label), rules=RULES, **changes)
-        self.folder = folder
+    def __init__(
+        self, directory: Path, label: str = "release", *, at: datetime = START, **changes: Any
+    ) -> None:
+        self.org = InMemoryOrg(at=at, release_keys=listing(label), rules=RULES, **changes)
+        self.directory = directory
         self.key: PrivateKey = secret(label)
-        begin_memory(folder, self.office.trust)
+        begin_memory(directory, self.org.trust)
 
     def question(self, asked: Request) -> SignRequest:
-        return SignRequest(bundle=self.office.bundle(asked), status=self.office.status_file())
+        return SignRequest(bundle=self.org.bundle(asked), status=self.org.status_file())
 
     def sign(self, question: SignRequest) -> tuple[bytes, ...]:
-        return answer(question, self.folder, self.key, at=self.office.now).signatures
+        return answer(question, self.directory, self.key, at=self.org.now).signatures
 
     def files(self, asked: Request) -> dict[str, bytes]:
         made = zip(messages_of("acme", asked, self.key.public), self.sign(self.question(asked)), strict=True)

@@ -47,10 +47,10 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
 
 
 def sign_as_set_up(run: Run, setup: dict[str, Any], **changes: Any) -> CommandResult:
-    office = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=read_plan(PLAN + setup["policy"]).release_keys)
-    asked = office.release(**changes)
+    org = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=read_plan(PLAN + setup["policy"]).release_keys)
+    asked = org.release(**changes)
     command = tomllib.loads(setup["settings"])["release_key"]["command"]
-    question = SignRequest(bundle=office.bundle(asked), status=office.status_file())
+    question = SignRequest(bundle=org.bundle(asked), status=org.status_file())
     return run(" ".join(command[command.index("release-key") :]), write_file(question))
 
 
@@ -63,7 +63,7 @@ def test_a_second_create_keeps_the_key_and_all_that_the_machine_has_seen(run: Ru
     assert Path("quorumseal-release-key/memory.json").read_bytes() == seen
 
 
-def test_a_refusal_is_said_in_words_and_has_no_signature(run: Run) -> None:
+def test_a_error_is_said_in_words_and_has_no_signature(run: Run) -> None:
     refused = sign_as_set_up(run, run(CREATE).json["release_key"], action="break-glass")
     assert (refused.out, refused.exit) == ("", 6)
     assert "Nothing was signed: it is a break-glass" in refused.text

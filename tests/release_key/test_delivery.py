@@ -21,7 +21,7 @@ from quorumseal_addons.release_key import delivery, service, signing_protocol
 from quorumseal_addons.release_key.signing_host import answer, begin_memory
 from quorumseal_addons.release_key.signing_protocol import SignRequest, SignResponse
 from tests.harness.documents import DAY, revoked_keys, sign, with_digest
-from tests.harness.grpc_org import GrpcOrg, now, refusal_of
+from tests.harness.grpc_org import GrpcOrg, error_of, now
 from tests.harness.in_memory_org import POLICY, InMemoryOrg
 from tests.harness.keys import secret
 from tests.release_key.harness import listing
@@ -33,18 +33,18 @@ WITHOUT_DAN = tuple(each for each in POLICY.signers if each.name != "dan")
 class Site:
     """The key's machine answers in this process."""
 
-    def __init__(self, served: GrpcOrg, folder: Path) -> None:
-        self.served, self.folder, self.key = served, folder, "release"
+    def __init__(self, served: GrpcOrg, directory: Path) -> None:
+        self.served, self.directory, self.key = served, directory, "release"
         self.publisher, self.settings = (
-            BundleWriter(served.writer, [folder / "web"]),
-            folder / "coordinator.toml",
+            BundleWriter(served.writer, [directory / "web"]),
+            directory / "coordinator.toml",
         )
         self.host = CoordinatorHost(served.writer, self.publisher, self.settings)
         self.settings.write_text('[release_key]\ncommand = ["sign"]\n')
-        begin_memory(folder, replace(InMemoryOrg().trust, root=served.state.root.digest))
+        begin_memory(directory, replace(InMemoryOrg().trust, root=served.state.root.digest))
 
     def ask(self, _: Sequence[str], question: SignRequest) -> SignResponse:
-        return answer(question, self.folder, secret(self.key), at=now())
+        return answer(question, self.directory, secret(self.key), at=now())
 
     def change(self, **changes: Any) -> None:
         proposal = self.served.propose(**changes)
@@ -67,7 +67,7 @@ class Site:
             withdraw=lambda case: self.host.put_beside("signatures", case.release, {}),
             edition=delivery.edition_of,
         ).work(threading.Event())
-        return {each.name: each.read_bytes() for each in self.folder.glob("web/widget@1.0.signatures/*")}
+        return {each.name: each.read_bytes() for each in self.directory.glob("web/widget@1.0.signatures/*")}
 
     @property
     def troubles(self) -> str:
@@ -190,8 +190,8 @@ def test_a_machine_that_hangs_floods_or_fails_is_only_a_trouble(
 ) -> None:
     if "sleep" in script:
         monkeypatch.setattr(signing_protocol, "MAX_SECONDS", 0.05)
-    refusal = refusal_of(
+    error = error_of(
         partial(signing_protocol.ask, ["sh", "-c", script], SignRequest(bundle=b"x", status=b"x"))
     )
-    assert says in str(refusal)
-    assert str(refusal).isprintable()
+    assert says in str(error)
+    assert str(error).isprintable()

@@ -62,18 +62,18 @@ def special(name: str, kind: bytes) -> Member:
 
 
 class Site:
-    """An organisation, its release key's machine and a consumer, all in the present folder."""
+    """An organization, its release key's machine and a consumer, all in the present directory."""
 
     def __init__(self, capture: pytest.CaptureFixture[str]) -> None:
         self.capture, self.key = capture, secret("release")
-        self.office = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=listing(), rules=RULES)
+        self.org = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=listing(), rules=RULES)
         self.pin_active_policy()
-        Path("trust.json").write_bytes(write_file(self.office.trust))
+        Path("trust.json").write_bytes(write_file(self.org.trust))
         self.write_script(SIGNS)
 
     def pin_active_policy(self) -> None:
         """Put the machine in the state that it has after the coordinator has sent the policy."""
-        begin_memory(Path(), replace(self.office.trust, oldest_policy=self.office.state.policy.digest))
+        begin_memory(Path(), replace(self.org.trust, oldest_policy=self.org.state.policy.digest))
 
     def write_script(self, body: str) -> None:
         Path("sign").write_text(f'#!/bin/sh\necho "$1" >>started\n{body}\n')
@@ -81,18 +81,16 @@ class Site:
 
     def list_key_file(self) -> PublicKey:
         key = create_key_file("release.key", None).public
-        self.office.change(release_keys=(ReleaseKey(key=Key.of(key), products=names("widget")),))
-        self.office.look()
+        self.org.change(release_keys=(ReleaseKey(key=Key.of(key), products=names("widget")),))
+        self.org.look()
         self.pin_active_policy()
         return key
 
     def release(self, **changes: Any) -> Request:
-        return self.office.release(**{"artifacts": tuple(subject(*each) for each in FILES.items())} | changes)
+        return self.org.release(**{"artifacts": tuple(subject(*each) for each in FILES.items())} | changes)
 
     def pack(self, asked: Request, files: Iterable[Member] = FILES.items()) -> bytes:
-        return tar_of(
-            [(BUNDLE, self.office.bundle(asked)), ("status.json", self.office.status_file()), *files]
-        )
+        return tar_of([(BUNDLE, self.org.bundle(asked)), ("status.json", self.org.status_file()), *files])
 
     def sign(self, given: bytes, clock: Callable[[], datetime] = now) -> dict[str, bytes]:
         Path("given").write_bytes(given)
@@ -112,7 +110,7 @@ class Site:
         return CommandResult(main(line.split()), *self.capture.readouterr())
 
     def code_of(self, line: str) -> str:
-        Path("status.json").write_bytes(self.office.status_file())
+        Path("status.json").write_bytes(self.org.status_file())
         return str(self.run(f"{line} --json").json.get("code"))
 
 
@@ -148,7 +146,7 @@ def test_the_command_returns_signed_copies_that_verify_takes_only_when_asked(
     assert files["widget.exe"] == b"MZ+signed"
 
     assert "--status" in site.run(VERIFY).text  # the key is newer than the bundle
-    Path("status.json").write_bytes(site.office.status_file())
+    Path("status.json").write_bytes(site.org.status_file())
     shown = site.run(VERIFY)
     assert (shown.exit, shown.out[0]) == (0, "!")
     assert "signed is widget 1.0 with signatures added, says acme's release key" in shown.text
@@ -247,10 +245,10 @@ def test_no_signer_starts_for_an_approved_name_with_a_command_in_it(
 
 
 def test_no_signer_starts_with_an_approval_missing(site: Site) -> None:
-    bundle = read_file(site.office.bundle(site.release()), Bundle)
+    bundle = read_file(site.org.bundle(site.release()), Bundle)
     request, first, _, commit = bundle.entries
     short = replace(bundle, entries=(request, first, replace(commit, previous=first.digest)))
-    given = tar_of([(BUNDLE, write_file(short)), ("status.json", site.office.status_file()), EXE, TEXT])
+    given = tar_of([(BUNDLE, write_file(short)), ("status.json", site.org.status_file()), EXE, TEXT])
     assert site.refuse(given).code == "quorum.short"
 
 
@@ -258,9 +256,9 @@ def test_no_signer_starts_with_an_approval_missing(site: Site) -> None:
 def test_a_revocation_that_the_machine_hears_of_meanwhile_stops_it(
     site: Site, checks: int, started: bool
 ) -> None:
-    given, other = site.pack(site.release()), site.office.release("2.0")
-    site.office.release(action="revoke", artifacts=())
-    news = SignRequest(bundle=site.office.bundle(other), status=site.office.status_file())
+    given, other = site.pack(site.release()), site.org.release("2.0")
+    site.org.release(action="revoke", artifacts=())
+    news = SignRequest(bundle=site.org.bundle(other), status=site.org.status_file())
     looks = iter(range(9))
 
     def clock() -> datetime:
@@ -273,7 +271,7 @@ def test_a_revocation_that_the_machine_hears_of_meanwhile_stops_it(
 
 def test_a_pipeline_alone_can_hide_a_revocation_but_only_for_two_hours(site: Site) -> None:
     given = site.pack(site.release())
-    site.office.release(action="revoke", artifacts=())
+    site.org.release(action="revoke", artifacts=())
     assert site.refuse(given, lambda: now() + 90 * MINUTE).code == "status.stale"
     assert site.sign(given)["widget.exe"] == b"MZ+signed"  # docs/limits.md
 
@@ -281,16 +279,16 @@ def test_a_pipeline_alone_can_hide_a_revocation_but_only_for_two_hours(site: Sit
 @pytest.mark.parametrize("new_root", [None, replace(ROOT, quorum=(need("root", 1),))], ids=["policy", "root"])
 def test_the_pipeline_cannot_introduce_a_policy_or_a_root(site: Site, new_root: Root | None) -> None:
     """Two removed founders use their old root keys before the machine has heard of their removal."""
-    forgers = InMemoryOrg(at=site.office.now, release_keys=listing(), rules=RULES)
+    forgers = InMemoryOrg(at=site.org.now, release_keys=listing(), rules=RULES)
     accomplices = (signer("mallory", "engineering"), signer("trudy", "security"))
     forgers.change("alice bob", new_root, signers=(*POLICY.signers, *accomplices))
     forged = forgers.release(by="mallory trudy", artifacts=(subject("widget.exe", b"MZ forged"),))
     documents = [(BUNDLE, forgers.bundle(forged)), ("status.json", forgers.status_file())]
     memory = Path("memory.json").read_bytes()
 
-    refusal = site.refuse(tar_of([*documents, ("widget.exe", b"MZ forged")]))
+    error = site.refuse(tar_of([*documents, ("widget.exe", b"MZ forged")]))
 
-    assert refusal.code == "release_key.policy_not_received"
+    assert error.code == "release_key.policy_not_received"
     assert Path("memory.json").read_bytes() == memory
     assert site.sign(site.pack(site.release()))["widget.exe"] == b"MZ+signed"
 
@@ -351,12 +349,12 @@ def restate(label: str, version: str = "1.0") -> Callable[[Site, Request], objec
 
 
 def revoke_key(site: Site, _: Request) -> None:
-    site.office.change(release_keys=(), revoked_keys=revoked_keys("release", site.office.state.ledger.head))
+    site.org.change(release_keys=(), revoked_keys=revoked_keys("release", site.org.state.ledger.head))
 
 
 def replace_key(site: Site, _: Request) -> None:
     """Nobody guards a key that is out of use, and whoever ran its machine may have left with it."""
-    site.office.change(release_keys=listing("other"))
+    site.org.change(release_keys=listing("other"))
 
 
 def leave_a_file_out(site: Site, asked: Request) -> None:
@@ -374,13 +372,13 @@ def call_a_file_an_image(site: Site, asked: Request) -> None:
 
 
 def list_for_gadget(site: Site, asked: Request) -> None:
-    site.office.change(release_keys=(*listing(), *listing("other", "gadget")))
+    site.org.change(release_keys=(*listing(), *listing("other", "gadget")))
     restate("other")(site, asked)
 
 
 def revoke_the_copy(site: Site, _: Request) -> None:
-    site.office.release("0.9", artifacts=(subject("widget.exe", b"MZ+signed"),))
-    site.office.release("0.9", "revoke", artifacts=(subject("widget.exe", b"MZ+signed"),))
+    site.org.release("0.9", artifacts=(subject("widget.exe", b"MZ+signed"),))
+    site.org.release("0.9", "revoke", artifacts=(subject("widget.exe", b"MZ+signed"),))
 
 
 @pytest.mark.parametrize(
@@ -401,7 +399,7 @@ def revoke_the_copy(site: Site, _: Request) -> None:
         (replace_key, "copies.signature"),
         (leave_a_file_out, "copies.other"),
         (call_a_file_an_image, "copies.other"),
-        (lambda site, _: site.office.release(action="revoke", artifacts=()), "release.revoked"),
+        (lambda site, _: site.org.release(action="revoke", artifacts=()), "release.revoked"),
         (revoke_the_copy, "release.revoked"),
     ],
 )
@@ -410,14 +408,14 @@ def test_copies_count_only_by_the_word_of_the_products_release_key_on_a_release_
 ) -> None:
     site.sign(site.pack(asked := site.release()))
     attack(site, asked)
-    site.office.look()
+    site.org.look()
     assert site.code_of(VERIFY) == code
 
 
 def test_a_release_key_cannot_vouch_for_copies_of_a_break_glass(site: Site) -> None:
     asked = site.release(action="break-glass")
     Path("signed").mkdir()
-    Path("signed", BUNDLE).write_bytes(site.office.bundle(asked))
+    Path("signed", BUNDLE).write_bytes(site.org.bundle(asked))
     Path("signed/widget.exe").write_bytes(b"MZ+signed")
     restate("release")(site, asked)
     assert site.code_of(f"{VERIFY} --allow-break-glass") == "copies.other"
@@ -435,7 +433,7 @@ def test_the_other_demands_hold_and_an_unchanged_file_needs_nobodys_word(site: S
 
 
 @pytest.mark.slow
-def test_the_example_pipeline_gets_signed_copies_and_fails_on_a_refusal(site: Site) -> None:
+def test_the_example_pipeline_gets_signed_copies_and_fails_on_a_error(site: Site) -> None:
     site.list_key_file()
     with tarfile.open(fileobj=io.BytesIO(site.pack(site.release()))) as packed:
         for each in packed:

@@ -15,7 +15,7 @@ from quorumseal.rules.policies import load_policy
 from quorumseal_addons.release_key.policy_updates import Receipts, fetch_unconfirmed_keys, sign_receipt
 from quorumseal_addons.release_key.signing_host import MEMORY_NAME, adopt_policy
 from tests.harness.documents import signer
-from tests.harness.grpc_org import refusal_of
+from tests.harness.grpc_org import error_of
 from tests.harness.in_memory_org import POLICY, ROOT, InMemoryOrg
 from tests.harness.keys import key, secret
 from tests.release_key.harness import RULES, ReleaseKeyHarness, listing
@@ -25,33 +25,33 @@ ROOT_WITHOUT_FOUNDERS = replace(
 )
 
 
-def signed_policy(office: InMemoryOrg) -> SignedPolicy:
-    return load_policy(office.store, office.state.policy.digest).signed
+def signed_policy(org: InMemoryOrg) -> SignedPolicy:
+    return load_policy(org.store, org.state.policy.digest).signed
 
 
 def test_after_a_new_root_the_former_root_members_can_no_longer_change_the_machines_policy(
     tmp_path: Path,
 ) -> None:
     keeper, forgers = ReleaseKeyHarness(tmp_path), InMemoryOrg(release_keys=listing(), rules=RULES)
-    keeper.office.change("alice bob carol dan", ROOT_WITHOUT_FOUNDERS)
-    assert adopt_policy(signed_policy(keeper.office), tmp_path) == keeper.office.state.policy
+    keeper.org.change("alice bob carol dan", ROOT_WITHOUT_FOUNDERS)
+    assert adopt_policy(signed_policy(keeper.org), tmp_path) == keeper.org.state.policy
     memory = (tmp_path / MEMORY_NAME).read_bytes()
 
     forgers.change(signers=(*POLICY.signers, signer("mallory", "engineering")))
 
-    assert refusal_of(adopt_policy, signed_policy(forgers), tmp_path).code == "root.not_pinned"
+    assert error_of(adopt_policy, signed_policy(forgers), tmp_path).code == "root.not_pinned"
     assert (tmp_path / MEMORY_NAME).read_bytes() == memory
 
 
 def test_the_machine_refuses_an_older_policy_and_one_without_the_roots_quorum(tmp_path: Path) -> None:
     keeper = ReleaseKeyHarness(tmp_path)
-    older = signed_policy(keeper.office)
-    keeper.office.change()
-    newer = signed_policy(keeper.office)
+    older = signed_policy(keeper.org)
+    keeper.org.change()
+    newer = signed_policy(keeper.org)
     partly_signed = replace(newer, policy=replace(newer.policy, signatures=newer.policy.signatures[:1]))
-    assert refusal_of(adopt_policy, partly_signed, tmp_path).code == "root.quorum"
+    assert error_of(adopt_policy, partly_signed, tmp_path).code == "root.quorum"
     adopt_policy(newer, tmp_path)
-    assert refusal_of(adopt_policy, older, tmp_path).code == "policy.too_old"
+    assert error_of(adopt_policy, older, tmp_path).code == "policy.too_old"
 
 
 def answering(receipt: Envelope, *, is_sending: bool = False) -> Callable[[str, bytes], bytes]:
@@ -62,19 +62,19 @@ def refusing(*_: object) -> bytes:
     raise QuorumsealError("add_on.unknown")
 
 
-@pytest.mark.parametrize("answer", ["older policy", "another key", "sends forever", "garbage", "refusal"])
+@pytest.mark.parametrize("answer", ["older policy", "another key", "sends forever", "garbage", "error"])
 def test_a_hostile_coordinator_cannot_claim_that_the_machine_has_the_policy(answer: str) -> None:
-    office = InMemoryOrg(release_keys=listing())
-    older = sign_receipt(office.state.policy.digest, secret("release"))
-    office.change()
-    active = office.state.policy.digest
+    org = InMemoryOrg(release_keys=listing())
+    older = sign_receipt(org.state.policy.digest, secret("release"))
+    org.change()
+    active = org.state.policy.digest
     calls: dict[str, Callable[[str, bytes], bytes]] = {
         "older policy": answering(older),
         "another key": answering(sign_receipt(active, secret("log"))),
         "sends forever": answering(older, is_sending=True),
         "garbage": lambda *_: b"{}",
-        "refusal": refusing,
+        "error": refusing,
     }
-    assert fetch_unconfirmed_keys(calls[answer], office.state, wait_seconds=0) == [key("release")]
+    assert fetch_unconfirmed_keys(calls[answer], org.state, wait_seconds=0) == [key("release")]
     honest = answering(sign_receipt(active, secret("release")))
-    assert fetch_unconfirmed_keys(honest, office.state, wait_seconds=0) == []
+    assert fetch_unconfirmed_keys(honest, org.state, wait_seconds=0) == []

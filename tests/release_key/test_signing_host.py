@@ -16,8 +16,8 @@ from quorumseal_addons.release_key.attestations import RELEASED_FILES, RELEASED_
 from quorumseal_addons.release_key.signatures import messages_of
 from quorumseal_addons.release_key.signing_protocol import SignRequest
 from tests.harness.documents import MINUTE, need, revoked_keys, subject
-from tests.harness.grpc_org import refusal_of
-from tests.harness.in_memory_org import POLICY, ROOT, TERMS, InMemoryOrg
+from tests.harness.grpc_org import error_of
+from tests.harness.in_memory_org import POLICY, ROOT, SETTINGS, InMemoryOrg
 from tests.release_key.harness import IMAGE, RULES, ReleaseKeyHarness, listing
 
 WITHOUT_DAN = tuple(each for each in POLICY.signers if each.name != "dan")
@@ -28,24 +28,24 @@ def keeper(tmp_path: Path) -> ReleaseKeyHarness:
     return ReleaseKeyHarness(tmp_path)
 
 
-def refusal(keeper: ReleaseKeyHarness, question: SignRequest) -> str:
-    return refusal_of(keeper.sign, question).code
+def error(keeper: ReleaseKeyHarness, question: SignRequest) -> str:
+    return error_of(keeper.sign, question).code
 
 
 def changing(**changes: Any) -> Callable[[InMemoryOrg], object]:
-    def change(office: InMemoryOrg) -> None:
-        office.change(**changes)
-        office.look()
+    def change(org: InMemoryOrg) -> None:
+        org.change(**changes)
+        org.look()
 
     return change
 
 
 def test_a_release_with_an_approval_missing_gets_no_signature(keeper: ReleaseKeyHarness) -> None:
-    question = keeper.question(keeper.office.release())
+    question = keeper.question(keeper.org.release())
     bundle = read_file(question.bundle, Bundle)
     request, first, _, commit = bundle.entries
     short = replace(bundle, entries=(request, first, replace(commit, previous=first.digest)))
-    assert refusal(keeper, replace(question, bundle=write_file(short))) == "quorum.short"
+    assert error(keeper, replace(question, bundle=write_file(short))) == "quorum.short"
     assert keeper.sign(question)
 
 
@@ -62,25 +62,25 @@ def test_only_a_full_release_of_its_own_products_is_signed(
     keeper: ReleaseKeyHarness, changes: dict[str, Any], code: str
 ) -> None:
     if code == "release.other":
-        keeper.office.release()
-    assert refusal(keeper, keeper.question(keeper.office.release(**changes))) == code
+        keeper.org.release()
+    assert error(keeper, keeper.question(keeper.org.release(**changes))) == code
 
 
 def test_a_break_glass_is_signed_once_it_is_ratified(keeper: ReleaseKeyHarness) -> None:
-    keeper.office.release(action="break-glass")
-    assert "SHA256SUMS.asc" in keeper.files(keeper.office.release())
+    keeper.org.release(action="break-glass")
+    assert "SHA256SUMS.asc" in keeper.files(keeper.org.release())
 
 
-def test_a_drill_gets_no_signature(tmp_path: Path) -> None:
-    keeper = ReleaseKeyHarness(tmp_path, notes=replace(TERMS, drill=True).to_json())
-    assert refusal(keeper, keeper.question(keeper.office.release())) == "release_key.drill"
+def test_a_demo_gets_no_signature(tmp_path: Path) -> None:
+    keeper = ReleaseKeyHarness(tmp_path, notes=replace(SETTINGS, drill=True).to_json())
+    assert error(keeper, keeper.question(keeper.org.release())) == "release_key.demo"
 
 
-def test_a_release_of_another_organisation_gets_no_signature(keeper: ReleaseKeyHarness) -> None:
+def test_a_release_of_another_organization_gets_no_signature(keeper: ReleaseKeyHarness) -> None:
     other = InMemoryOrg(replace(ROOT, quorum=(need("root", 3),)), release_keys=listing())
     asked = other.release()
     assert (
-        refusal(keeper, SignRequest(bundle=other.bundle(asked), status=other.status_file()))
+        error(keeper, SignRequest(bundle=other.bundle(asked), status=other.status_file()))
         == "root.not_pinned"
     )
 
@@ -88,8 +88,8 @@ def test_a_release_of_another_organisation_gets_no_signature(keeper: ReleaseKeyH
 @pytest.mark.parametrize(
     ("since", "code"),
     [
-        (lambda office: office.release(action="revoke"), "release.revoked"),
-        (lambda office: office.release(action="hold"), "release.held"),
+        (lambda org: org.release(action="revoke"), "release.revoked"),
+        (lambda org: org.release(action="hold"), "release.held"),
         (changing(signers=WITHOUT_DAN, revoked_keys=revoked_keys("dan")), "release.revoked_key"),
         (changing(signers=WITHOUT_DAN), "release_key.outdated"),
         (changing(rules=(replace(RULES[0], quorum=(need("security", 2),)),)), "release_key.outdated"),
@@ -101,36 +101,36 @@ def test_a_release_of_another_organisation_gets_no_signature(keeper: ReleaseKeyH
 def test_what_does_not_stand_today_is_not_signed_and_no_older_status_hides_that(
     keeper: ReleaseKeyHarness, since: Callable[[InMemoryOrg], object], code: str
 ) -> None:
-    asked = keeper.office.release(by="alice dan")
+    asked = keeper.org.release(by="alice dan")
     before = keeper.question(asked)
     assert keeper.sign(before)
-    since(keeper.office)
-    assert refusal(keeper, keeper.question(asked)) == code
-    assert refusal(keeper, before) in (code, "policy.too_old")
+    since(keeper.org)
+    assert error(keeper, keeper.question(asked)) == code
+    assert error(keeper, before) in (code, "policy.too_old")
 
 
 @pytest.mark.parametrize("artifacts", [(subject(),), (IMAGE,), (IMAGE, subject("notes.txt", b"notes"))])
 def test_bytes_that_were_revoked_under_another_version_are_not_signed(
     keeper: ReleaseKeyHarness, artifacts: tuple[Subject, ...]
 ) -> None:
-    asked = keeper.office.release(artifacts=artifacts)
+    asked = keeper.org.release(artifacts=artifacts)
     assert keeper.files(asked)
     for action in ("release", "revoke"):
-        keeper.office.release("2.0", action, artifacts=artifacts[:1])
-    assert refusal(keeper, keeper.question(asked)) == "release.revoked"
+        keeper.org.release("2.0", action, artifacts=artifacts[:1])
+    assert error(keeper, keeper.question(asked)) == "release.revoked"
 
 
 def test_the_status_is_witnessed_within_two_hours_and_lists_the_release(keeper: ReleaseKeyHarness) -> None:
-    office = keeper.office
-    office.look()
-    earlier, asked = office.status_file(), office.release()
-    assert refusal(keeper, replace(keeper.question(asked), status=earlier)) == "release.unlisted"
-    office.wait(121 * MINUTE)
-    assert refusal(keeper, keeper.question(asked)) == "status.stale"
-    with office.step() as step:
+    org = keeper.org
+    org.look()
+    earlier, asked = org.status_file(), org.release()
+    assert error(keeper, replace(keeper.question(asked), status=earlier)) == "release.unlisted"
+    org.wait(121 * MINUTE)
+    assert error(keeper, keeper.question(asked)) == "status.stale"
+    with org.step() as step:
         step.renew_status(60 * MINUTE)
-    assert refusal(keeper, keeper.question(asked)) == "status.stale"
-    office.look()
+    assert error(keeper, keeper.question(asked)) == "status.stale"
+    org.look()
     assert keeper.sign(keeper.question(asked))
 
 
@@ -141,16 +141,16 @@ def test_a_former_quorum_gets_signatures_until_the_machine_has_seen_the_next_pol
     fork = InMemoryOrg(release_keys=listing(), rules=RULES)
     asked = fork.release("6.6", by="alice dan")
     forged = SignRequest(bundle=fork.bundle(asked), status=fork.status_file())
-    changing(signers=WITHOUT_DAN, revoked_keys=revoked_keys("dan"))(keeper.office)
+    changing(signers=WITHOUT_DAN, revoked_keys=revoked_keys("dan"))(keeper.org)
     assert keeper.sign(forged)
-    assert keeper.files(keeper.office.release())
-    assert refusal(keeper, forged) == "policy.too_old"
+    assert keeper.files(keeper.org.release())
+    assert error(keeper, forged) == "policy.too_old"
 
 
 def test_no_artifact_is_signed_whole_whatever_its_name(keeper: ReleaseKeyHarness) -> None:
     """Notes called Release once passed for the list of files (A10)."""
     notes = b"0" * 64 + b"  widget.tar.gz\n"
-    asked = keeper.office.release(artifacts=(subject("Release", notes), subject("SHA256SUMS", notes)))
+    asked = keeper.org.release(artifacts=(subject("Release", notes), subject("SHA256SUMS", notes)))
     assert not any(notes in each for each in messages_of("acme", asked, keeper.key.public))
     assert [line[66:] for line in keeper.files(asked)["SHA256SUMS"].splitlines()] == [
         b"Release",
@@ -161,12 +161,12 @@ def test_no_artifact_is_signed_whole_whatever_its_name(keeper: ReleaseKeyHarness
 def test_no_name_adds_a_line_or_an_option_to_the_list(keeper: ReleaseKeyHarness) -> None:
     for name in ("-", "a\u2028b", "*widget"):
         with pytest.raises(QuorumsealError, match=r"request\.name"):
-            messages_of("acme", keeper.office.draft(artifacts=(subject(name),)), keeper.key.public)
+            messages_of("acme", keeper.org.draft(artifacts=(subject(name),)), keeper.key.public)
 
 
 def test_a_file_with_the_bytes_of_a_manifest_is_never_signed_as_an_image(keeper: ReleaseKeyHarness) -> None:
-    as_file = keeper.office.release(artifacts=(replace(IMAGE, uri=None),))
-    as_image = keeper.office.release("2.0", artifacts=(IMAGE,))
+    as_file = keeper.org.release(artifacts=(replace(IMAGE, uri=None),))
+    as_image = keeper.org.release("2.0", artifacts=(IMAGE,))
     for asked, said, unsaid in (
         (as_file, RELEASED_FILES, b"container image"),
         (as_image, RELEASED_IMAGE, b"-files"),
@@ -182,7 +182,7 @@ def test_a_file_with_the_bytes_of_a_manifest_is_never_signed_as_an_image(keeper:
 def test_the_key_signs_nothing_under_settings_that_this_version_cannot_read(
     keeper: ReleaseKeyHarness,
 ) -> None:
-    request = keeper.office.release()
-    keeper.office.change_by_newer_version()
-    keeper.office.look()
-    assert refusal(keeper, keeper.question(request)) == "policy.unreadable"
+    request = keeper.org.release()
+    keeper.org.change_by_newer_version()
+    keeper.org.look()
+    assert error(keeper, keeper.question(request)) == "policy.unreadable"

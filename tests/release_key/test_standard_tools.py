@@ -31,14 +31,14 @@ def line_of(begins: str) -> str:
     return found[0]
 
 
-def accepts(line: str, folder: Path) -> bool:
-    environment = {**os.environ, "HOME": str(folder), "GNUPGHOME": str(folder)}
-    return subprocess.run(["sh", "-c", line], cwd=folder, env=environment, check=False).returncode == 0
+def accepts(line: str, directory: Path) -> bool:
+    environment = {**os.environ, "HOME": str(directory), "GNUPGHOME": str(directory)}
+    return subprocess.run(["sh", "-c", line], cwd=directory, env=environment, check=False).returncode == 0
 
 
-def pin(label: str, folder: Path) -> None:
+def pin(label: str, directory: Path) -> None:
     for name, data in public_files("acme", secret(label)):
-        (folder / f"acme{Path(name).suffix}").write_bytes(data)
+        (directory / f"acme{Path(name).suffix}").write_bytes(data)
 
 
 @pytest.mark.parametrize("label", ["release", "release/p256"])
@@ -58,7 +58,7 @@ def test_a_stock_tool_accepts_an_approved_release_and_no_other_bytes_or_key(
     if shutil.which(tool) is None:
         pytest.skip(f"stock tools, for want of {tool}")
     keeper = ReleaseKeyHarness(tmp_path, label, at=now() - 10 * MINUTE)
-    asked = keeper.office.release(artifacts=(subject("linux/widget", b"elf"), subject(FILE)))
+    asked = keeper.org.release(artifacts=(subject("linux/widget", b"elf"), subject(FILE)))
     for name, data in {**keeper.files(asked), FILE: GOOD}.items():
         (tmp_path / name).write_bytes(data)
     printed = consumer_lines("acme", keeper.key.public).get(tool)
@@ -80,12 +80,12 @@ def test_a_stock_tool_accepts_an_approved_release_and_no_other_bytes_or_key(
 @pytest.mark.skipif(not shutil.which("skopeo"), reason="stock tools, for want of skopeo")
 @pytest.mark.parametrize("label", ["release", "release/p256"])
 def test_skopeo_accepts_an_approved_image_under_its_own_name_and_key(tmp_path: Path, label: str) -> None:
-    """It judges by podman's own library.  The image lies in a folder, so no registry is needed."""
+    """It judges by podman's own library.  The image lies in a directory, so no registry is needed."""
     config, kind = hashlib.sha256(b"{}").hexdigest(), "application/vnd.oci.image.config.v1+json"
     described = {"mediaType": kind, "digest": f"sha256:{config}", "size": 2}
     manifest = json.dumps({"schemaVersion": 2, "config": described, "layers": []}).encode()
     keeper = ReleaseKeyHarness(tmp_path, label)
-    asked = keeper.office.release(artifacts=(replace(IMAGE, digest=subject(content=manifest).digest),))
+    asked = keeper.org.release(artifacts=(replace(IMAGE, digest=subject(content=manifest).digest),))
     [signed] = json.loads(keeper.files(asked)["images.json"])["images"][0]["signatures"]
     stored = {
         "mimeType": "application/vnd.dev.cosign.simplesigning.v1+json",

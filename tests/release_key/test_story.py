@@ -57,7 +57,7 @@ def test_a_new_policy_reaches_the_machine_without_a_release_and_members_are_warn
     team: ProcessOrg,
 ) -> None:
     set_up_release_key(team)
-    folder = team.machine("keeper") / "quorumseal-release-key"
+    directory = team.machine("keeper") / "quorumseal-release-key"
     warning = "has not confirmed the active policy"
 
     def renew_policy() -> str:
@@ -65,7 +65,7 @@ def test_a_new_policy_reaches_the_machine_without_a_release_and_members_are_warn
         return team.sign_proposal("bob").text
 
     def machine_has_active_policy() -> bool:
-        remembered = json.loads((folder / "memory.json").read_text())["trust"].get("oldest_policy")
+        remembered = json.loads((directory / "memory.json").read_text())["trust"].get("oldest_policy")
         status = read_file((team.machine("bob") / ".quorumseal" / "status.json").read_bytes(), StatusFile)
         return bool(remembered == digest_of(status.signed.policy.payload))
 
@@ -73,11 +73,11 @@ def test_a_new_policy_reaches_the_machine_without_a_release_and_members_are_warn
     assert machine_has_active_policy()
     assert warning not in team.run("carol", "doctor").text
 
-    unreachable = folder.rename(folder.with_name("unreachable"))
+    unreachable = directory.rename(directory.with_name("unreachable"))
     assert warning in renew_policy()
     assert warning in team.run("carol", "doctor").text
     assert warning in team.run(OPERATOR, "doctor", ends=None).text
 
-    unreachable.rename(folder)
+    unreachable.rename(directory)
     eventually(machine_has_active_policy)
     eventually(lambda: warning not in team.run("carol", "doctor").text)

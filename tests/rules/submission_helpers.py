@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a coordinator answers.  Each refusal must leave its log alone, and an agent must have foreseen it."""
+"""What a coordinator answers.  Each error must leave its log alone, and an agent must have foreseen it."""
 
 from collections.abc import Callable
 from typing import Any, ParamSpec
@@ -14,7 +14,7 @@ from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.rules.admission import admit
 from quorumseal.rules.statements import read_statement
 from tests.harness.documents import approval, rejection, sign
-from tests.harness.in_memory_org import POLICY, ROLES, TERMS, InMemoryOrg
+from tests.harness.in_memory_org import POLICY, ROLES, SETTINGS, InMemoryOrg
 from tests.harness.keys import key
 from tests.kernel.results import OK, answer
 
@@ -22,58 +22,58 @@ _Arguments = ParamSpec("_Arguments")
 
 
 def attempt(
-    office: InMemoryOrg, act: Callable[_Arguments, object], *args: _Arguments.args, **named: _Arguments.kwargs
+    org: InMemoryOrg, act: Callable[_Arguments, object], *args: _Arguments.args, **named: _Arguments.kwargs
 ) -> str:
-    size = len(office.store.entries)
+    size = len(org.store.entries)
     code = answer(act, *args, **named)
-    assert code == OK or len(office.store.entries) == size
+    assert code == OK or len(org.store.entries) == size
     return code
 
 
-def sends(office: InMemoryOrg, envelope: Envelope, by: Key) -> str:
-    foreseen = answer(admit, read_statement(envelope.payload), by, office.state, office.store, at=office.now)
-    assert attempt(office, office.submit, envelope) == foreseen
+def sends(org: InMemoryOrg, envelope: Envelope, by: Key) -> str:
+    foreseen = answer(admit, read_statement(envelope.payload), by, org.state, org.store, at=org.now)
+    assert attempt(org, org.submit, envelope) == foreseen
     return foreseen
 
 
 def asks(
-    office: InMemoryOrg, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
+    org: InMemoryOrg, by: str = "rita", action: str = "release", version: str = "1.0", **changes: Any
 ) -> str:
-    return sends(office, sign(office.draft(by, action, version, **changes), by), key(by))
+    return sends(org, sign(org.draft(by, action, version, **changes), by), key(by))
 
 
 def approves(
-    office: InMemoryOrg, asked: Request, by: str, roles: str = ROLES, checks: str = "", **changes: Any
+    org: InMemoryOrg, asked: Request, by: str, roles: str = ROLES, checks: str = "", **changes: Any
 ) -> str:
-    return sends(office, approval(by, asked, office.now, roles, checks, **changes), key(by))
+    return sends(org, approval(by, asked, org.now, roles, checks, **changes), key(by))
 
 
-def rejects(office: InMemoryOrg, asked: Request, by: str, roles: str = ROLES) -> str:
-    return sends(office, rejection(by, asked, office.now, roles), key(by))
+def rejects(org: InMemoryOrg, asked: Request, by: str, roles: str = ROLES) -> str:
+    return sends(org, rejection(by, asked, org.now, roles), key(by))
 
 
-def declares(office: InMemoryOrg, kind: Any, by: str, **fields: Any) -> str:
-    return sends(office, sign(kind(signer=by.partition("/")[0], signed_at=office.now, **fields), by), key(by))
+def declares(org: InMemoryOrg, kind: Any, by: str, **fields: Any) -> str:
+    return sends(org, sign(kind(signer=by.partition("/")[0], signed_at=org.now, **fields), by), key(by))
 
 
-def office_with(**terms: Any) -> InMemoryOrg:
-    return InMemoryOrg(notes=replace(TERMS, **terms).to_json())
+def org_with(**settings: Any) -> InMemoryOrg:
+    return InMemoryOrg(notes=replace(SETTINGS, **settings).to_json())
 
 
-def office_releasing(**changes: Any) -> InMemoryOrg:
+def org_releasing(**changes: Any) -> InMemoryOrg:
     """Return one with another rule for releases."""
     return InMemoryOrg(rules=(replace(POLICY.rules[0], **changes), *POLICY.rules[1:]))
 
 
-def verdict(office: InMemoryOrg, asked: Request) -> str:
+def verdict(org: InMemoryOrg, asked: Request) -> str:
     """Return what ``verify`` says of a release, with the newest status."""
     files = tuple(ArtifactFile(path=each.name, sha256=each.digest.sha256) for each in asked.artifacts)
-    status = open_status(office.status_file(), office.trust)
+    status = open_status(org.status_file(), org.trust)
     return answer(
         verify,
-        office.bundle(asked),
-        office.trust,
+        org.bundle(asked),
+        org.trust,
         VerificationInput(files=files),
         status=status,
-        at=office.now,
+        at=org.now,
     )

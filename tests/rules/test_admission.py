@@ -16,7 +16,7 @@ from tests.harness.in_memory_org import ROLES, InMemoryOrg
 from tests.harness.keys import key
 from tests.harness.table_tests import for_each_row
 from tests.kernel.results import FOREIGN, MALFORMED, OK, SKEW, TICK, answer
-from tests.rules.submission_helpers import approves, asks, attempt, office_releasing, rejects, sends
+from tests.rules.submission_helpers import approves, asks, attempt, org_releasing, rejects, sends
 
 SCAN = Evidence(name="scan.json", attachment=FOREIGN)
 TWO_AND_A_SCAN = (need("engineering", 2), need("security", 1, "scan"))
@@ -72,7 +72,7 @@ def test_a_request_is_taken_only_if_it_can_lead_somewhere(
     ],
 )
 def test_who_may_ask_follows_from_the_rule(rule: dict[str, Any], by: str, expected: str) -> None:
-    assert asks(office_releasing(**rule), by) == expected
+    assert asks(org_releasing(**rule), by) == expected
 
 
 def test_a_request_leaves_room_for_an_approval_in_each_seat(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -81,14 +81,14 @@ def test_a_request_leaves_room_for_an_approval_in_each_seat(monkeypatch: pytest.
 
 
 def test_a_draft_is_judged_as_it_will_be_once_signed() -> None:
-    office = InMemoryOrg()
+    org = InMemoryOrg()
 
     def foresee(draft: Statement, by: str = "rita") -> str:
-        return answer(admit, draft, key(by), office.state, office.store, at=office.now)
+        return answer(admit, draft, key(by), org.state, org.store, at=org.now)
 
-    assert foresee(office.draft(), "alice") == "key.unlisted"
-    assert foresee(office.draft(artifacts=())) == MALFORMED
-    assert foresee(office.ask()) == "statement.repeated"
+    assert foresee(org.draft(), "alice") == "key.unlisted"
+    assert foresee(org.draft(artifacts=())) == MALFORMED
+    assert foresee(org.ask()) == "statement.repeated"
     assert (
         foresee(type("Later", (Statement,), {"TYPE": "later"})(signer="rita", signed_at=START))
         == "format.unknown"
@@ -96,72 +96,70 @@ def test_a_draft_is_judged_as_it_will_be_once_signed() -> None:
 
 
 def test_a_decision_that_stands_in_its_ceremony_is_not_admitted_again() -> None:
-    office = InMemoryOrg()
-    said = office.submit(approval("alice", office.ask(), office.now, ROLES))
-    assert (
-        answer(admit, said, key("alice"), office.state, office.store, at=office.now) == "statement.repeated"
-    )
+    org = InMemoryOrg()
+    said = org.submit(approval("alice", org.ask(), org.now, ROLES))
+    assert answer(admit, said, key("alice"), org.state, org.store, at=org.now) == "statement.repeated"
 
 
 def test_a_request_under_an_earlier_policy_must_be_signed_again() -> None:
-    office = InMemoryOrg()
-    draft = office.draft()
-    office.change()
-    assert sends(office, sign(draft, "rita"), key("rita")) == "statement.policy"
+    org = InMemoryOrg()
+    draft = org.draft()
+    org.change()
+    assert sends(org, sign(draft, "rita"), key("rita")) == "statement.policy"
 
 
 def test_an_expired_policy_releases_nothing_and_still_revokes() -> None:
-    office = InMemoryOrg(expires=START + DAY)
-    office.release()
-    office.wait(DAY)
-    assert asks(office, version="2.0") == "policy.expired"
-    assert office.case(office.release(action="revoke")).is_witnessed
+    org = InMemoryOrg(expires=START + DAY)
+    org.release()
+    org.wait(DAY)
+    assert asks(org, version="2.0") == "policy.expired"
+    assert org.case(org.release(action="revoke")).is_witnessed
 
 
 def test_a_requester_replaces_their_own_request_and_nobody_elses() -> None:
-    office = InMemoryOrg()
-    first = office.ask()
-    assert asks(office, expires=START + 5 * DAY) == "request.open_exists"
-    assert asks(office, "bob", **notes(supersedes=first.digest)) == "request.supersedes"
-    assert asks(office, version="2.0", **notes(supersedes=first.digest)) == "request.supersedes"
-    assert asks(office, "ci", on_behalf_of="rita", **notes(supersedes=first.digest)) == "request.supersedes"
-    assert (asks(office, "bob", artifacts=(subject(content=b"evil"),)), office.case(first).ending) == (
+    org = InMemoryOrg()
+    first = org.ask()
+    assert asks(org, expires=START + 5 * DAY) == "request.open_exists"
+    assert asks(org, "bob", **notes(supersedes=first.digest)) == "request.supersedes"
+    assert asks(org, version="2.0", **notes(supersedes=first.digest)) == "request.supersedes"
+    assert asks(org, "ci", on_behalf_of="rita", **notes(supersedes=first.digest)) == "request.supersedes"
+    assert (asks(org, "bob", artifacts=(subject(content=b"evil"),)), org.case(first).ending) == (
         OK,
         None,
     )
-    assert asks(office, **notes(supersedes=first.digest)) == OK
-    assert office.case(first).ending is EndReason.SUPERSEDED
+    assert asks(org, **notes(supersedes=first.digest)) == OK
+    assert org.case(first).ending is EndReason.SUPERSEDED
 
 
 def test_one_key_has_few_open_requests_and_uses_up_nobody_elses(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admission, "MAX_OPEN_REQUESTS_PER_KEY", 2)
-    office = InMemoryOrg()
-    office.release()
-    assert [asks(office, "dan", version=each) for each in "234"] == [OK, OK, "request.too_many"]
+    org = InMemoryOrg()
+    org.release()
+    assert [asks(org, "dan", version=each) for each in "234"] == [OK, OK, "request.too_many"]
     assert [
-        asks(office, "dan/spare", version="4"),
-        asks(office, version="4"),
-        asks(office, "dan", "hold"),
+        asks(org, "dan/spare", version="4"),
+        asks(org, version="4"),
+        asks(org, "dan", "hold"),
     ] == [OK] * 3
 
 
 def test_asking_and_cancelling_does_not_fill_the_disk(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admission, "MAX_FAILURES_PER_DAY", 2)
-    office = InMemoryOrg()
+    org = InMemoryOrg()
     for _ in range(2):
-        office.reject(office.ask(), "rita")
-    assert (asks(office, version="2"), asks(office, "bob", version="2")) == ("request.too_often", OK)
-    office.wait(DAY - MINUTE)
-    assert asks(office, version="2") == OK
+        org.reject(org.ask(), "rita")
+    assert (asks(org, version="2"), asks(org, "bob", version="2")) == ("request.too_often", OK)
+    org.wait(DAY - MINUTE)
+    assert asks(org, version="2") == OK
 
 
 def test_releases_wait_while_too_many_lack_a_witness(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(admission, "MAX_UNWITNESSED_COMMITS", 1)
-    office = InMemoryOrg()
-    office.release(witness="")
-    assert (asks(office, version="2"), asks(office, action="hold")) == ("request.no_witness", OK)
-    office.look()
-    assert asks(office, version="2") == OK
+    org = InMemoryOrg()
+    org.release(witness="")
+    assert (asks(org, version="2"), asks(org, action="hold")) == ("request.no_witness", OK)
+    org.look()
+    assert asks(org, version="2") == OK
 
 
 @for_each_row(
@@ -178,22 +176,22 @@ def test_releases_wait_while_too_many_lack_a_witness(monkeypatch: pytest.MonkeyP
     ],
 )
 def test_an_approval_is_taken_only_if_it_can_count(by: str, changes: dict[str, Any], expected: str) -> None:
-    office = office_releasing(quorum=TWO_AND_A_SCAN)
-    assert approves(office, office.ask("dan"), by, **changes) == expected
+    org = org_releasing(quorum=TWO_AND_A_SCAN)
+    assert approves(org, org.ask("dan"), by, **changes) == expected
 
 
 def test_a_waived_check_is_not_needed() -> None:
-    office = office_releasing(quorum=TWO_AND_A_SCAN, waivable=names("scan"))
-    assert approves(office, office.ask(waivers=names("scan")), "carol") == OK
+    org = org_releasing(quorum=TWO_AND_A_SCAN, waivable=names("scan"))
+    assert approves(org, org.ask(waivers=names("scan")), "carol") == OK
 
 
 def test_a_second_approval_must_add_something() -> None:
-    office = InMemoryOrg()
-    asked = office.ask()
+    org = InMemoryOrg()
+    asked = org.ask()
     answers = []
     for by in ("bob/phone", "bob/phone", "alice", "alice", "bob", "bob", "bob/phone"):
-        office.wait(MINUTE)
-        answers.append(approves(office, asked, by))
+        org.wait(MINUTE)
+        answers.append(approves(org, asked, by))
     assert answers == [OK, "decision.repeated"] * 3 + ["decision.repeated"]
 
 
@@ -201,51 +199,51 @@ def test_spare_approvals_do_not_crowd_out_a_needed_one_or_a_rejection(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(admission, "MAX_SPARE_DECISIONS", 1)
-    office = InMemoryOrg()
-    asked = office.approve(office.ask(), "alice")
+    org = InMemoryOrg()
+    asked = org.approve(org.ask(), "alice")
     assert [
-        approves(office, asked, "bob"),
-        rejects(office, asked, "bob"),
-        approves(office, asked, "carol"),
+        approves(org, asked, "bob"),
+        rejects(org, asked, "bob"),
+        approves(org, asked, "carol"),
     ] == ["ceremony.full", OK, OK]
 
 
 def test_no_approval_counts_from_the_deadline_on_even_before_the_abort() -> None:
-    office = InMemoryOrg()
-    asked = office.ask()
-    office.now += 3 * DAY - TICK
-    assert approves(office, asked, "alice") == OK
-    office.now += TICK
-    assert approves(office, asked, "carol") == "ceremony.expired"
-    office.now = asked.expires
-    assert rejects(office, asked, "carol") == "ceremony.expired"
+    org = InMemoryOrg()
+    asked = org.ask()
+    org.now += 3 * DAY - TICK
+    assert approves(org, asked, "alice") == OK
+    org.now += TICK
+    assert approves(org, asked, "carol") == "ceremony.expired"
+    org.now = asked.expires
+    assert rejects(org, asked, "carol") == "ceremony.expired"
 
 
 def test_a_rejection_is_final_and_only_a_veto_may_follow_it() -> None:
-    office = InMemoryOrg()
-    asked = office.reject(office.ask(), "carol", "")
-    assert (approves(office, asked, "carol"), rejects(office, asked, "carol", "managers")) == (
+    org = InMemoryOrg()
+    asked = org.reject(org.ask(), "carol", "")
+    assert (approves(org, asked, "carol"), rejects(org, asked, "carol", "managers")) == (
         "decision.final",
     ) * 2
-    assert rejects(office, asked, "ci") == "decision.no_role"
-    assert (rejects(office, asked, "carol"), approves(office, asked, "dan")) == (OK, "ceremony.vetoed")
+    assert rejects(org, asked, "ci") == "decision.no_role"
+    assert (rejects(org, asked, "carol"), approves(org, asked, "dan")) == (OK, "ceremony.vetoed")
 
 
 def test_a_wrong_clock_stops_no_veto() -> None:
-    office = InMemoryOrg()
-    assert attempt(office, office.submit, rejection("carol", office.ask(), START + DAY, ROLES)) == OK
+    org = InMemoryOrg()
+    assert attempt(org, org.submit, rejection("carol", org.ask(), START + DAY, ROLES)) == OK
 
 
 def test_a_passkey_vetoes_a_break_glass_and_never_approves_one() -> None:
-    office = InMemoryOrg()
-    asked = office.ask(action="break-glass")
-    assert (approves(office, asked, "bob/phone"), rejects(office, asked, "bob/phone")) == (
+    org = InMemoryOrg()
+    asked = org.ask(action="break-glass")
+    assert (approves(org, asked, "bob/phone"), rejects(org, asked, "bob/phone")) == (
         "statement.passkey",
         OK,
     )
 
 
 def test_a_statement_in_anothers_name_is_refused() -> None:
-    office = InMemoryOrg()
-    assert attempt(office, office.submit, sign(office.draft("alice"), "rita")) == "statement.signature"
-    assert approves(office, office.draft(), "alice") == "ceremony.unknown"
+    org = InMemoryOrg()
+    assert attempt(org, org.submit, sign(org.draft("alice"), "rita")) == "statement.signature"
+    assert approves(org, org.draft(), "alice") == "ceremony.unknown"

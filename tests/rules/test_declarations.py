@@ -22,50 +22,48 @@ from tests.rules.submission_helpers import declares
     ],
 )
 def test_the_requester_extends_a_few_times_up_to_the_expiry(by: str, days: list[int], expected: str) -> None:
-    office = InMemoryOrg()
-    asked = office.ask("ci", on_behalf_of="rita")
+    org = InMemoryOrg()
+    asked = org.ask("ci", on_behalf_of="rita")
     answers = [
-        declares(office, Extension, by, request=asked.digest, deadline=office.now + each * DAY)
-        for each in days
+        declares(org, Extension, by, request=asked.digest, deadline=org.now + each * DAY) for each in days
     ]
     assert answers == [OK] * (len(days) - 1) + [expected]
 
 
 def test_an_extension_moves_the_end_and_revives_nothing() -> None:
-    office = InMemoryOrg()
-    asked = office.ask()
-    office.declare(Extension, "rita", request=asked.digest, deadline=office.now + 4 * DAY)
-    office.wait(4 * DAY - TICK)
-    assert office.case(asked).ending is None
-    office.now += TICK
+    org = InMemoryOrg()
+    asked = org.ask()
+    org.declare(Extension, "rita", request=asked.digest, deadline=org.now + 4 * DAY)
+    org.wait(4 * DAY - TICK)
+    assert org.case(asked).ending is None
+    org.now += TICK
     assert (
-        declares(office, Extension, "rita", request=asked.digest, deadline=asked.expires)
-        == "ceremony.expired"
+        declares(org, Extension, "rita", request=asked.digest, deadline=asked.expires) == "ceremony.expired"
     )
-    office.wait(TICK)
-    assert office.case(asked).ending is EndReason.EXPIRED
+    org.wait(TICK)
+    assert org.case(asked).ending is EndReason.EXPIRED
 
 
 def test_reminders_are_an_hour_apart_and_nobody_uses_up_anothers() -> None:
-    office = InMemoryOrg()
-    asked = office.ask()
+    org = InMemoryOrg()
+    asked = org.ask()
     for _ in range(10):
-        assert declares(office, Reminder, "bob", request=asked.digest) == OK
-        office.wait(HOUR - TICK)
-        assert declares(office, Reminder, "rita", request=asked.digest) == "reminder.too_soon"
-        office.wait(TICK)
-    answers = [declares(office, Reminder, by, request=asked.digest) for by in ("bob", "bob/phone", "rita")]
+        assert declares(org, Reminder, "bob", request=asked.digest) == OK
+        org.wait(HOUR - TICK)
+        assert declares(org, Reminder, "rita", request=asked.digest) == "reminder.too_soon"
+        org.wait(TICK)
+    answers = [declares(org, Reminder, by, request=asked.digest) for by in ("bob", "bob/phone", "rita")]
     assert answers == ["reminder.too_many", "statement.passkey", OK]
-    assert declares(office, Reminder, "dan", request=office.approve(asked).digest) == "ceremony.committed"
+    assert declares(org, Reminder, "dan", request=org.approve(asked).digest) == "ceremony.committed"
 
 
 def test_persons_report_on_a_break_glass_a_few_times_and_under_any_later_policy() -> None:
-    office = InMemoryOrg()
-    plain, urgent = office.release(), office.release("2.0", "break-glass")
-    office.change()
+    org = InMemoryOrg()
+    plain, urgent = org.release(), org.release("2.0", "break-glass")
+    org.change()
     answers = []
     for by, about in ("alice", plain), ("ci", urgent), *[("alice", urgent)] * 4, ("bob", urgent):
-        office.wait(MINUTE)
-        answers.append(declares(office, Report, by, request=about.digest, text=FOREIGN))
+        org.wait(MINUTE)
+        answers.append(declares(org, Report, by, request=about.digest, text=FOREIGN))
     assert answers == ["report.needless", "report.not_allowed", OK, OK, OK, "report.too_many", OK]
-    assert [each.signer for each in office.case(urgent).declarations(Report)] == ["alice"] * 3 + ["bob"]
+    assert [each.signer for each in org.case(urgent).declarations(Report)] == ["alice"] * 3 + ["bob"]

@@ -10,7 +10,7 @@ from quorumseal.proofs.signatures.dsse import sign_payload
 from quorumseal.rules.cosignatures import open_sighting
 from quorumseal.rules.log_store import MemoryStore
 from quorumseal.rules.notes import Reminder, Report
-from quorumseal.rules.proposals import Enrollment, check_follows, open_enrolment
+from quorumseal.rules.proposals import Enrollment, check_follows, open_enrollment
 from quorumseal.rules.state import advance, begin, read_snapshot, write_snapshot
 from quorumseal.rules.state_machine import MAX_PAYLOAD_BYTES
 from quorumseal.rules.statements import find_decided_request
@@ -22,52 +22,52 @@ from tests.rules.submission_helpers import attempt, declares
 
 
 def test_an_oversized_statement_is_refused_before_it_is_parsed() -> None:
-    office = InMemoryOrg()
+    org = InMemoryOrg()
     envelope = sign_payload(bytes(MAX_PAYLOAD_BYTES + 1), secret("rita"))
-    assert attempt(office, office.submit, envelope) == "statement.too_large"
+    assert attempt(org, org.submit, envelope) == "statement.too_large"
 
 
 def test_a_decision_must_name_its_request_by_a_well_formed_digest() -> None:
-    office = InMemoryOrg()
-    request = office.ask()
-    payload = rejection("carol", request, office.now, ROLES).payload
+    org = InMemoryOrg()
+    request = org.ask()
+    payload = rejection("carol", request, org.now, ROLES).payload
     assert answer(find_decided_request, payload.replace(request.digest.encode(), b"../other")) == MALFORMED
 
 
 def test_nobody_reports_on_a_break_glass_that_is_still_open() -> None:
-    office = InMemoryOrg()
-    request = office.ask(action="break-glass")
-    assert declares(office, Report, "alice", request=request.digest, text=FOREIGN) == "report.needless"
+    org = InMemoryOrg()
+    request = org.ask(action="break-glass")
+    assert declares(org, Report, "alice", request=request.digest, text=FOREIGN) == "report.needless"
 
 
 def test_a_passkey_cannot_vouch_for_its_own_enrollment() -> None:
     enrollment = Enrollment(organisation="acme", name="bob", key=key("bob/phone"), voucher=key("bob/phone"))
-    assert answer(open_enrolment, sign(enrollment, "bob/phone")) == "enrolment.signature"
+    assert answer(open_enrollment, sign(enrollment, "bob/phone")) == "enrollment.signature"
 
 
 def test_a_proposal_that_revokes_a_key_of_its_own_root_is_refused_before_anybody_signs() -> None:
-    office = InMemoryOrg()
+    org = InMemoryOrg()
     root = replace(ROOT, signers=(*ROOT.signers, signer("old", "root")))
-    proposal = office.propose("", root, revoked_keys=revoked_keys("old"))
-    assert answer(check_follows, proposal, office.state, office.store) == "policy.invalid"
+    proposal = org.propose("", root, revoked_keys=revoked_keys("old"))
+    assert answer(check_follows, proposal, org.state, org.store) == "policy.invalid"
 
 
 def test_a_proposal_that_reuses_the_name_of_an_earlier_log_is_refused_before_anybody_signs() -> None:
-    office = InMemoryOrg()
-    first_log = office.state.policy.log
-    office.change(log=witnessed_log(origin="log.acme.example/2"))
-    proposal = office.propose("", log=first_log)
-    assert answer(check_follows, proposal, office.state, office.store) == "log.origin"
+    org = InMemoryOrg()
+    first_log = org.state.policy.log
+    org.change(log=witnessed_log(origin="log.acme.example/2"))
+    proposal = org.propose("", log=first_log)
+    assert answer(check_follows, proposal, org.state, org.store) == "log.origin"
 
 
 def test_a_policy_is_not_logged_if_its_entry_would_be_too_large_for_readers(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    office = InMemoryOrg()
+    org = InMemoryOrg()
     # Parsed entries are cached, so no other test may have adopted the same policy.
-    proposal = office.propose(expires=START + 123 * DAY + MINUTE)
+    proposal = org.propose(expires=START + 123 * DAY + MINUTE)
     monkeypatch.setattr("quorumseal.kernel.entries.MAX_DOCUMENT_BYTES", len(write_payload(proposal.policy)))
-    assert attempt(office, office.adopt, proposal) == MALFORMED
+    assert attempt(org, org.adopt, proposal) == MALFORMED
 
 
 def test_a_reader_without_a_pinned_root_refuses_a_log_that_does_not_begin_with_a_policy() -> None:
@@ -78,30 +78,30 @@ def test_a_reader_without_a_pinned_root_refuses_a_log_that_does_not_begin_with_a
 
 @pytest.mark.parametrize(("previous", "counted"), [(None, 1), (FOREIGN, 0)])
 def test_a_note_counts_only_if_it_names_no_previous_entry(previous: str | None, counted: int) -> None:
-    office = InMemoryOrg()
-    request = office.ask()
-    reminder = Reminder(signer="rita", signed_at=office.now, request=request.digest)
+    org = InMemoryOrg()
+    request = org.ask()
+    reminder = Reminder(signer="rita", signed_at=org.now, request=request.digest)
     note = Entry(
         type=EntryType.NOTE,
-        at=office.now,
+        at=org.now,
         policy=request.policy,
         ceremony=request.digest,
         previous=previous,
         body=sign(reminder, "rita").to_json(),
     )
-    state = advance(office.state, note, office.store, at=office.now)
+    state = advance(org.state, note, org.store, at=org.now)
     assert len(state.open[request.digest].declared) == counted
 
 
 def test_a_snapshot_is_refused_if_the_store_has_two_beginnings_for_its_log() -> None:
-    office = InMemoryOrg()
-    begin(office.store.entries[0].entry, office.store, pinned=None, at=START)
-    assert answer(read_snapshot, write_snapshot(office.state), office.store) == MALFORMED
+    org = InMemoryOrg()
+    begin(org.store.entries[0].entry, org.store, pinned=None, at=START)
+    assert answer(read_snapshot, write_snapshot(org.state), org.store) == MALFORMED
 
 
 def test_no_cosignature_counts_for_a_log_whose_key_cannot_sign_checkpoints() -> None:
-    office = InMemoryOrg()
-    office.look("alice")
-    cosigned = office.store.entries[-1].entry
+    org = InMemoryOrg()
+    org.look("alice")
+    cosigned = org.store.entries[-1].entry
     assert open_sighting(cosigned, witnessed_log()).witness == "acme/alice"
     assert answer(open_sighting, cosigned, witnessed_log(by="log/p256")) == "cosignature.unlisted"

@@ -32,5 +32,5 @@ def test_a_name_is_no_code_and_hides_nothing(name: str, expected: str) -> None:
     "names, fit",
     [("a/x b/x", True), ("a/x a/y", True), ("README readme", False), ("a/b/c A/b", False), ("a a/b", False)],
 )
-def test_all_files_fit_into_one_folder_on_any_system(names: str, *, fit: bool) -> None:
+def test_all_files_fit_into_one_directory_on_any_system(names: str, *, fit: bool) -> None:
     assert answer(check_names, names.split()) == (OK if fit else "request.name_twice")

@@ -29,19 +29,19 @@ INVITATION = key("invitation")
     ],
 )
 def test_a_key_blocks_itself_and_two_persons_block_any(owner: str, by: str, blocked: str) -> None:
-    office = InMemoryOrg()
+    org = InMemoryOrg()
     for each in by.split():
-        office.wait(MINUTE)
-        office.block(owner, each)
-    assert office.state.blocked == key_ids(blocked)
-    assert len(all_blocks(office.store)) == len(by.split())
+        org.wait(MINUTE)
+        org.block(owner, each)
+    assert org.state.blocked == key_ids(blocked)
+    assert len(all_blocks(org.store)) == len(by.split())
 
 
 def test_only_the_keys_that_both_name_are_blocked() -> None:
-    office = InMemoryOrg()
-    office.block("dan", "alice")
-    office.block("dan", "dan/spare", keys=key_ids("dan"))
-    assert office.state.blocked == key_ids("dan")
+    org = InMemoryOrg()
+    org.block("dan", "alice")
+    org.block("dan", "dan/spare", keys=key_ids("dan"))
+    assert org.state.blocked == key_ids("dan")
 
 
 @for_each_row(
@@ -58,25 +58,25 @@ def test_only_the_keys_that_both_name_are_blocked() -> None:
     ],
 )
 def test_a_block_that_adds_nothing_is_refused(by: str, changes: dict[str, Any], expected: str) -> None:
-    office = InMemoryOrg()
-    office.block("carol", "alice")
-    office.wait(MINUTE)
-    usual = {"policy": office.state.policy.digest, "keys": keys_of("carol", POLICY, office.state.root)}
-    assert declares(office, KeyBlock, by, owner="carol", **usual | changes) == expected
+    org = InMemoryOrg()
+    org.block("carol", "alice")
+    org.wait(MINUTE)
+    usual = {"policy": org.state.policy.digest, "keys": keys_of("carol", POLICY, org.state.root)}
+    assert declares(org, KeyBlock, by, owner="carol", **usual | changes) == expected
 
 
 @for_each_row("between", ["a week", "a policy", "her own block"])
 def test_a_thief_completes_no_word_that_has_lapsed(between: str) -> None:
-    office = InMemoryOrg()
-    office.block("carol", "alice")
+    org = InMemoryOrg()
+    org.block("carol", "alice")
     if between == "a week":
-        office.wait(7 * DAY)
+        org.wait(7 * DAY)
     elif between == "a policy":
-        office.change()
+        org.change()
     else:
-        office.block("alice", "alice")
-    office.block("carol", "bob")
-    assert not office.state.blocked & key_ids("carol")
+        org.block("alice", "alice")
+    org.block("carol", "bob")
+    assert not org.state.blocked & key_ids("carol")
 
 
 @for_each_row(
@@ -84,26 +84,26 @@ def test_a_thief_completes_no_word_that_has_lapsed(between: str) -> None:
     [("alice", "bob", True), ("", "bob", False), ("alice", "dan/spare", False), ("dan", "bob", False)],
 )
 def test_only_the_second_colleague_invites(first: str, second: str, *, counts: bool) -> None:
-    office = InMemoryOrg()
-    office.block("dan", first, invitation=key("another"))
-    office.block("dan", second, invitation=INVITATION)
-    assert office.state.invitations(at=office.now + 7 * DAY - TICK) == [("dan", INVITATION)] * counts
-    assert not office.state.invitations(at=office.now + 7 * DAY)
+    org = InMemoryOrg()
+    org.block("dan", first, invitation=key("another"))
+    org.block("dan", second, invitation=INVITATION)
+    assert org.state.invitations(at=org.now + 7 * DAY - TICK) == [("dan", INVITATION)] * counts
+    assert not org.state.invitations(at=org.now + 7 * DAY)
 
 
 def test_an_invitation_ends_with_the_key_that_gave_it() -> None:
-    office = InMemoryOrg()
-    office.block("dan", "alice bob", invitation=INVITATION)
-    office.block("bob", "bob")
-    assert not office.state.invitations(at=office.now)
+    org = InMemoryOrg()
+    org.block("dan", "alice bob", invitation=INVITATION)
+    org.block("bob", "bob")
+    assert not org.state.invitations(at=org.now)
 
 
 def test_a_block_lasts_while_a_policy_lists_the_key() -> None:
-    office = InMemoryOrg()
-    office.block("dan", "alice bob")
-    office.change(
+    org = InMemoryOrg()
+    org.block("dan", "alice bob")
+    org.change(
         signers=tuple(
             signer("dan/2 dan/spare", "security") if each.name == "dan" else each for each in POLICY.signers
         )
     )
-    assert office.state.blocked == key_ids("dan/spare dan/witness")
+    assert org.state.blocked == key_ids("dan/spare dan/witness")

@@ -6,13 +6,13 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.rules.pending_approvers import find_passkey_link, who_is_asked
 from tests.harness.documents import need, rule, signer
-from tests.harness.in_memory_org import ASKERS, POLICY, TERMS, InMemoryOrg
+from tests.harness.in_memory_org import ASKERS, POLICY, SETTINGS, InMemoryOrg
 
 
-def office_of(engineers: int, turns: tuple[str, ...] = ()) -> InMemoryOrg:
+def org_of(engineers: int, turns: tuple[str, ...] = ()) -> InMemoryOrg:
     signers = (*POLICY.signers, signer("erin", "engineering"), signer("pia/phone", "product"))
     rules = (rule("release", (need("engineering", engineers), need("product")), ASKERS),)
-    return InMemoryOrg(signers=signers, rules=rules, notes=replace(TERMS, turns=turns).to_json())
+    return InMemoryOrg(signers=signers, rules=rules, notes=replace(SETTINGS, turns=turns).to_json())
 
 
 @pytest.mark.parametrize(
@@ -29,15 +29,15 @@ def office_of(engineers: int, turns: tuple[str, ...] = ()) -> InMemoryOrg:
 def test_a_phone_is_asked_once_agents_have_looked_or_none_is_invited(
     engineers: int, turns: tuple[str, ...], approved: str, asked: str
 ) -> None:
-    office = office_of(engineers, turns)
-    case = office.case(office.approve(office.ask(), approved))
-    assert who_is_asked(case, office.state) == set(asked.split())
+    org = org_of(engineers, turns)
+    case = org.case(org.approve(org.ask(), approved))
+    assert who_is_asked(case, org.state) == set(asked.split())
 
 
 def test_a_link_leads_to_the_page_of_a_passkey_that_is_not_blocked() -> None:
-    office = office_of(1)
-    case = office.case(office.ask())
+    org = org_of(1)
+    case = org.case(org.ask())
     link = f"https://approve.acme.example/#{case.request.digest[7:]}/pia"
-    assert [find_passkey_link(each, case, office.state) for each in ("pia", "alice")] == [link, None]
-    office.block("pia", "alice bob")
-    assert find_passkey_link("pia", case, office.state) is None
+    assert [find_passkey_link(each, case, org.state) for each in ("pia", "alice")] == [link, None]
+    org.block("pia", "alice bob")
+    assert find_passkey_link("pia", case, org.state) is None

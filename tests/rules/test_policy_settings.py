@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a policy's terms say of sources, jobs and accounts."""
+"""What a policy's settings say of sources, jobs and accounts."""
 
 from typing import Any
 
@@ -12,8 +12,8 @@ from tests.kernel.results import MALFORMED, answer, reread
 
 def test_a_source_holds_for_its_own_product() -> None:
     tags = "github.com/acme/widget@refs/tags/*"
-    terms = reread(PolicySettings(sources=(SourceRepository(product="widget", repository=tags),)))
-    assert (terms.source_of("widget"), terms.source_of("gadget")) == (tags, None)
+    settings = reread(PolicySettings(sources=(SourceRepository(product="widget", repository=tags),)))
+    assert (settings.source_of("widget"), settings.source_of("gadget")) == (tags, None)
     assert PolicySettings().source_of("widget") is None
 
 
@@ -25,13 +25,13 @@ def test_a_source_has_one_spelling(spelling: str) -> None:
     assert answer(reread, SourceRepository(product="widget", repository=spelling)) == MALFORMED
 
 
-def test_the_terms_say_which_job_asks_for_a_product_and_through_which_machine() -> None:
-    terms = reread(FakeOidcIssuer().terms())
-    assert (terms.job_of("widget"), terms.job_of("gadget")) == (FakeOidcIssuer().job(), None)
-    assert (FakeOidcIssuer().job().host, [*terms.job_machines]) == ("github.com", ["pipelines"])
+def test_the_settings_say_which_job_asks_for_a_product_and_through_which_machine() -> None:
+    settings = reread(FakeOidcIssuer().settings())
+    assert (settings.job_of("widget"), settings.job_of("gadget")) == (FakeOidcIssuer().job(), None)
+    assert (FakeOidcIssuer().job().host, [*settings.job_machines]) == ("github.com", ["pipelines"])
 
 
-def test_terms_without_jobs_are_signed_as_before() -> None:
+def test_settings_without_jobs_are_signed_as_before() -> None:
     assert not {"jobs", "accounts"} & PolicySettings().to_json().keys()
 
 
@@ -44,6 +44,6 @@ def test_terms_without_jobs_are_signed_as_before() -> None:
     ],
 )
 def test_a_job_and_an_account_have_one_spelling(part: str, name: str, value: str) -> None:
-    written: Any = FakeOidcIssuer().terms().to_json()
+    written: Any = FakeOidcIssuer().settings().to_json()
     written[part][0][name] = value
     assert answer(PolicySettings.read, FieldReader(written)) == MALFORMED

@@ -22,24 +22,24 @@ from tests.rules.submission_helpers import approves, asks, attempt, declares, re
 PEOPLE = ("alice", "bob", "bob/phone", "carol", "dan", "dan/spare", "rita")
 
 
-def act(office: InMemoryOrg, chance: Random) -> None:
+def act(org: InMemoryOrg, chance: Random) -> None:
     by, action = chance.choice(PEOPLE), chance.choice(["release", "release", "break-glass", "hold", "revoke"])
     files = (subject(content=chance.choice([b"a", b"b", b"c", b"d"])),)
-    known = frozenset(each.commit for each in revocations_of(office.state, office.store))
+    known = frozenset(each.commit for each in revocations_of(org.state, org.store))
     lifts = known if action == "release" and chance.random() < 0.5 else frozenset()
     acts: list[tuple[float, Callable[[], object]]] = [
-        (10, lambda: asks(office, by, action, chance.choice("123"), artifacts=files, lifts=lifts)),
-        (3, lambda: attempt(office, office.look, chance.choice(["alice", "bob", "carol"]))),
-        (2, lambda: office.wait(chance.choice([10 * MINUTE, HOUR, DAY]))),
-        (0.2, lambda: attempt(office, office.block, chance.choice(["carol", "dan"]), by)),
-        (0.2, lambda: attempt(office, office.change)),
+        (10, lambda: asks(org, by, action, chance.choice("123"), artifacts=files, lifts=lifts)),
+        (3, lambda: attempt(org, org.look, chance.choice(["alice", "bob", "carol"]))),
+        (2, lambda: org.wait(chance.choice([10 * MINUTE, HOUR, DAY]))),
+        (0.2, lambda: attempt(org, org.block, chance.choice(["carol", "dan"]), by)),
+        (0.2, lambda: attempt(org, org.change)),
     ]
-    if office.state.open:
-        asked = chance.choice(list(office.state.open.values())).request
+    if org.state.open:
+        asked = chance.choice(list(org.state.open.values())).request
         acts += [
-            (25, lambda: approves(office, asked, by)),
-            (2, lambda: rejects(office, asked, by)),
-            (2, lambda: declares(office, Extension, by, request=asked.digest, deadline=office.now + 4 * DAY)),
+            (25, lambda: approves(org, asked, by)),
+            (2, lambda: rejects(org, asked, by)),
+            (2, lambda: declares(org, Extension, by, request=asked.digest, deadline=org.now + 4 * DAY)),
         ]
     chance.choices([each for _, each in acts], [weight for weight, _ in acts])[0]()
 
@@ -48,22 +48,22 @@ def act(office: InMemoryOrg, chance: Random) -> None:
 @pytest.mark.exploration
 @for_each_row("seed", range(2))
 def test_nothing_is_left_undone_and_no_version_stands_with_two_sets_of_bytes(seed: int) -> None:
-    office, chance = InMemoryOrg(), Random(seed)
+    org, chance = InMemoryOrg(), Random(seed)
     for _ in range(200):
-        office.wait(MINUTE)
-        act(office, chance)
-        state = office.state
-        assert not any(find_ending(each, state, office.store, at=office.now) for each in state.open.values())
-        assert office.now < next_change(state)
-    assert read_snapshot(write_snapshot(office.state), office.store) == office.state
+        org.wait(MINUTE)
+        act(org, chance)
+        state = org.state
+        assert not any(find_ending(each, state, org.store, at=org.now) for each in state.open.values())
+        assert org.now < next_change(state)
+    assert read_snapshot(write_snapshot(org.state), org.store) == org.state
 
-    office.look("alice")
-    released = labelled_cases(office.store, index_keys.released("widget"))
+    org.look("alice")
+    released = labelled_cases(org.store, index_keys.released("widget"))
     assert released
     unrevoked = set()
     for case in released:
-        condition = standing_of(case, office.state, office.store, at=office.now).condition
-        assert not case.is_witnessed or (verdict(office, case.request) == OK) == (condition is Validity.GOOD)
+        condition = standing_of(case, org.state, org.store, at=org.now).condition
+        assert not case.is_witnessed or (verdict(org, case.request) == OK) == (condition is Validity.GOOD)
         if condition is not Validity.REVOKED:
             unrevoked.add((case.request.version, case.request.artifacts))
     assert len(unrevoked) == len({version for version, _ in unrevoked})

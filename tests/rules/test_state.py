@@ -46,12 +46,12 @@ def reread(state: LogState, store: MemoryStore) -> LogState:
 
 
 @pytest.mark.slow
-@for_each_row("folder", LOGS, ids=lambda folder: folder.name)
-def test_a_reader_that_restarts_after_each_entry_judges_as_the_kernels_witness(folder: Path) -> None:
-    told, store = json.loads((folder / "log.json").read_bytes()), MemoryStore()
+@for_each_row("directory", LOGS, ids=lambda directory: directory.name)
+def test_a_reader_that_restarts_after_each_entry_judges_as_the_kernels_witness(directory: Path) -> None:
+    told, store = json.loads((directory / "log.json").read_bytes()), MemoryStore()
     at, state = read_instant(told["at"]), None
     try:
-        for line in (folder / "entries.jsonl").read_bytes().split(b"\n")[:-1]:
+        for line in (directory / "entries.jsonl").read_bytes().split(b"\n")[:-1]:
             entry = read_entry(line)
             state = reread(
                 advance(state, entry, store, at=at)
@@ -59,8 +59,8 @@ def test_a_reader_that_restarts_after_each_entry_judges_as_the_kernels_witness(f
                 else begin(entry, store, pinned=told["root"], at=at),
                 store,
             )
-    except QuorumsealError as refusal:
-        found: dict[str, Any] = {"refused": {"index": len(store.entries), "code": refusal.code}}
+    except QuorumsealError as error:
+        found: dict[str, Any] = {"refused": {"index": len(store.entries), "code": error.code}}
     else:
         assert state is not None
         found = {
@@ -69,28 +69,28 @@ def test_a_reader_that_restarts_after_each_entry_judges_as_the_kernels_witness(f
     assert found.items() <= told.items()
 
 
-def busy_office() -> InMemoryOrg:
-    office = InMemoryOrg(log=witnessed_log(threshold=2))
-    office.release(witness="alice bob")
-    office.change(root=replace(ROOT, signers=ROOT.signers[:2]))
-    office.release(action="revoke", witness="alice bob")
-    office.change(log=witnessed_log(threshold=2, origin="log.acme.example/2"))
-    office.release("2.0", witness="alice bob")
-    office.release("2.0", product="gadget")
-    office.declare(Reminder, "bob", request=office.approve(office.ask(version="3.0"), "alice").digest)
-    office.block("dan", "alice bob", invitation=key("invitation"))
-    return office
+def busy_org() -> InMemoryOrg:
+    org = InMemoryOrg(log=witnessed_log(threshold=2))
+    org.release(witness="alice bob")
+    org.change(root=replace(ROOT, signers=ROOT.signers[:2]))
+    org.release(action="revoke", witness="alice bob")
+    org.change(log=witnessed_log(threshold=2, origin="log.acme.example/2"))
+    org.release("2.0", witness="alice bob")
+    org.release("2.0", product="gadget")
+    org.declare(Reminder, "bob", request=org.approve(org.ask(version="3.0"), "alice").digest)
+    org.block("dan", "alice bob", invitation=key("invitation"))
+    return org
 
 
 def test_a_new_reader_and_a_snapshot_come_to_the_writers_state() -> None:
-    office, store = busy_office(), MemoryStore()
-    first, *others = (each.entry for each in office.store.entries)
-    state = begin(first, store, pinned=None, at=office.now)
-    assert office.state.root.digest not in state.signed.root_digests
+    org, store = busy_org(), MemoryStore()
+    first, *others = (each.entry for each in org.store.entries)
+    state = begin(first, store, pinned=None, at=org.now)
+    assert org.state.root.digest not in state.signed.root_digests
     for entry in others:
-        state = advance(state, entry, store, at=office.now)
-    assert office.state.root.digest in state.signed.root_digests
-    assert reread(state, store) == office.state
+        state = advance(state, entry, store, at=org.now)
+    assert org.state.root.digest in state.signed.root_digests
+    assert reread(state, store) == org.state
     assert (state.ledger.outcomes, state.ledger.opened) == ((), {})
     assert answer(read_snapshot, write_snapshot(state), MemoryStore()) == "policy.unknown"
     assert (
@@ -102,7 +102,7 @@ def test_a_new_reader_and_a_snapshot_come_to_the_writers_state() -> None:
 
 
 def test_a_history_finds_releases_policies_and_logs() -> None:
-    store = busy_office().store
+    store = busy_org().store
     newest = newest_releases(store, 3)
     assert [each[1:] for each in newest] == [("widget", "3.0"), ("gadget", "2.0"), ("widget", "2.0")]
     assert [each[2] for each in newest_releases(store, 9, product="widget", before=newest[0][0])] == [
@@ -122,34 +122,34 @@ def test_no_stranger_passes_for_the_successor_of_a_pinned_root() -> None:
 
 
 def test_no_origin_is_used_twice() -> None:
-    office = InMemoryOrg()
-    office.change(log=witnessed_log(origin="log.acme.example/2"))
-    back = office.propose(log=witnessed_log())
-    body = PolicyEntryBody(signed=signed_policy_of(back, office.state), inherited=()).to_json()
+    org = InMemoryOrg()
+    org.change(log=witnessed_log(origin="log.acme.example/2"))
+    back = org.propose(log=witnessed_log())
+    body = PolicyEntryBody(signed=signed_policy_of(back, org.state), inherited=()).to_json()
     entry = Entry(type=EntryType.POLICY, at=START, policy=back.policy.digest, body=body)
-    assert attempt(office, advance, office.state, entry, office.store, at=START) == "log.origin"
-    assert attempt(office, office.adopt, back) == "log.origin"
+    assert attempt(org, advance, org.state, entry, org.store, at=START) == "log.origin"
+    assert attempt(org, org.adopt, back) == "log.origin"
 
 
-def test_unreadable_terms_stop_no_witness() -> None:
+def test_unreadable_settings_stop_no_witness() -> None:
     first = UncheckedLog(
         PolicyFixture.found(ROOT, replace(POLICY, notes={"agents": 1}), "alice bob"), START
     ).entries[0]
     state = begin(first, MemoryStore(), pinned=None, at=START)
-    assert (isinstance(state.terms, Unreadable), agent_keys_of(state.policy)) == (True, ())
+    assert (isinstance(state.settings, Unreadable), agent_keys_of(state.policy)) == (True, ())
 
 
 def test_a_note_that_is_unknown_forged_misplaced_or_against_the_rules_counts_for_nothing() -> None:
-    office = InMemoryOrg()
-    other, asked = office.ask(version="2.0"), office.ask()
+    org = InMemoryOrg()
+    other, asked = org.ask(version="2.0"), org.ask()
     longer = Extension(signer="rita", signed_at=START, request=asked.digest, deadline=asked.expires)
     block = KeyBlock(
         signer="carol", signed_at=START, policy=asked.policy, owner="carol", keys=frozenset({key("carol").id})
     )
-    before = office.state
+    before = org.state
     for body in None, {}, {"cosigned": 1}, {"payload": "?"}:
-        office.force("note", body, asked)
-        office.force("note", body)
+        org.force("note", body, asked)
+        org.force("note", body)
     for envelope, about in (
         (rejection("carol", asked, START, ROLES), asked),  # a parked veto
         (sign(longer, "thief"), asked),
@@ -162,43 +162,43 @@ def test_a_note_that_is_unknown_forged_misplaced_or_against_the_rules_counts_for
         (sign(block, "alice"), None),
         (sign(block, "carol"), asked),
     ):
-        office.force("note", envelope.to_json(), about)
-        assert not has_arrived(envelope, office.store)
-    assert replace(office.state, ledger=before.ledger) == before
-    assert len(office.store.find(index_keys.ceremony(asked.digest))) == 1
+        org.force("note", envelope.to_json(), about)
+        assert not has_arrived(envelope, org.store)
+    assert replace(org.state, ledger=before.ledger) == before
+    assert len(org.store.find(index_keys.ceremony(asked.digest))) == 1
 
 
 def test_a_declaration_counts_once_however_often_it_is_logged() -> None:
-    office = InMemoryOrg()
-    asked = office.ask()
+    org = InMemoryOrg()
+    asked = org.ask()
     reminder = sign(Reminder(signer="bob", signed_at=START, request=asked.digest), "bob")
     for _ in range(2):
-        office.force("note", reminder.to_json(), asked)
-        office.wait(2 * HOUR)
-    assert len(office.case(asked).declared) == 1
+        org.force("note", reminder.to_json(), asked)
+        org.wait(2 * HOUR)
+    assert len(org.case(asked).declared) == 1
 
 
 @for_each_row("body", [None, {"ending": "committed"}, {"ending": ["expired"]}])
 def test_an_abort_never_passes_for_a_commit(body: Any) -> None:
-    office = InMemoryOrg()
-    asked = office.ask()
-    office.force("abort", body, asked)
-    assert office.case(asked).ending is EndReason.VOID
+    org = InMemoryOrg()
+    asked = org.ask()
+    org.force("abort", body, asked)
+    assert org.case(asked).ending is EndReason.VOID
 
 
 def test_a_vetoed_request_does_not_open_again() -> None:
-    office = InMemoryOrg()
-    asked = office.reject(office.ask(), "carol")
-    office.wait(DAY)
-    assert attempt(office, office.force, "statement", sign(asked, "rita").to_json(), asked) == "log.ceremony"
-    assert attempt(office, office.submit, sign(asked, "rita")) == OK
-    assert not office.state.open
+    org = InMemoryOrg()
+    asked = org.reject(org.ask(), "carol")
+    org.wait(DAY)
+    assert attempt(org, org.force, "statement", sign(asked, "rita").to_json(), asked) == "log.ceremony"
+    assert attempt(org, org.submit, sign(asked, "rita")) == OK
+    assert not org.state.open
 
 
 def test_a_case_that_is_resumed_at_any_position_is_the_whole_one() -> None:
-    office = InMemoryOrg()
-    asked = office.release()
-    whole = load_case(office.store, asked.digest)
-    for position in range(whole.chain[0].position + 1, office.state.size + 1):
-        earlier = load_case(office.store, asked.digest, before=position)
-        assert resume_case(office.store, earlier, position) == whole
+    org = InMemoryOrg()
+    asked = org.release()
+    whole = load_case(org.store, asked.digest)
+    for position in range(whole.chain[0].position + 1, org.state.size + 1):
+        earlier = load_case(org.store, asked.digest, before=position)
+        assert resume_case(org.store, earlier, position) == whole

@@ -19,53 +19,53 @@ from tests.harness.in_memory_org import ROLES, InMemoryOrg, witnessed_log
 from tests.kernel.results import TICK, answer
 
 
-def written(office: InMemoryOrg, start: int = 0) -> str:
-    return " ".join(each.entry.type for each in office.store.entries[start:])
+def written(org: InMemoryOrg, start: int = 0) -> str:
+    return " ".join(each.entry.type for each in org.store.entries[start:])
 
 
 def test_a_status_follows_each_policy_each_commit_and_each_quiet_day() -> None:
-    office = InMemoryOrg()
-    office.release()
-    assert written(office) == "policy status statement statement statement commit status note"
-    assert next_change(office.state) == office.now + DAY
-    office.wait(DAY - TICK)
-    assert written(office, 8) == ""
-    office.wait(TICK)
-    assert written(office, 8) == "status"
+    org = InMemoryOrg()
+    org.release()
+    assert written(org) == "policy status statement statement statement commit status note"
+    assert next_change(org.state) == org.now + DAY
+    org.wait(DAY - TICK)
+    assert written(org, 8) == ""
+    org.wait(TICK)
+    assert written(org, 8) == "status"
 
 
 @pytest.mark.parametrize(("witnesses", "interval"), [("alice ci", HOUR), ("alice bob", DAY)])
 def test_a_status_is_logged_hourly_only_if_a_machine_is_a_witness(
     witnesses: str, interval: timedelta
 ) -> None:
-    office = InMemoryOrg(log=witnessed_log(witnesses))
+    org = InMemoryOrg(log=witnessed_log(witnesses))
     for size in (2, 3):
-        assert next_change(office.state) == office.now + interval
-        office.wait(interval - TICK)
-        assert written(office, size) == ""
-        office.wait(TICK)
-        assert written(office, size) == "status"
+        assert next_change(org.state) == org.now + interval
+        org.wait(interval - TICK)
+        assert written(org, size) == ""
+        org.wait(TICK)
+        assert written(org, size) == "status"
 
 
 def test_a_status_is_renewed_only_once_the_last_is_too_old() -> None:
-    office, written = InMemoryOrg(), []
+    org, written = InMemoryOrg(), []
     for minutes in (59, 1, 0):
-        office.wait(minutes * MINUTE)
-        with office.step() as step:
+        org.wait(minutes * MINUTE)
+        with org.step() as step:
             step.renew_status(60 * MINUTE)
-        written.append(sum(each.entry.type == "status" for each in office.store.entries))
+        written.append(sum(each.entry.type == "status" for each in org.store.entries))
     assert written == [1, 2, 2]
 
 
 def test_sending_a_statement_again_writes_nothing_even_after_its_end() -> None:
-    office = InMemoryOrg()
-    asked = office.ask()
-    envelope = approval("carol", asked, office.now, ROLES)
-    assert not has_arrived(envelope, office.store)
-    first = office.submit(envelope)
-    office.approve(asked, "alice")
-    size = office.state.size
-    assert (office.submit(envelope), office.state.size, has_arrived(envelope, office.store)) == (
+    org = InMemoryOrg()
+    asked = org.ask()
+    envelope = approval("carol", asked, org.now, ROLES)
+    assert not has_arrived(envelope, org.store)
+    first = org.submit(envelope)
+    org.approve(asked, "alice")
+    size = org.state.size
+    assert (org.submit(envelope), org.state.size, has_arrived(envelope, org.store)) == (
         first,
         size,
         True,
@@ -73,10 +73,10 @@ def test_sending_a_statement_again_writes_nothing_even_after_its_end() -> None:
 
 
 def test_the_instant_has_milliseconds_and_never_goes_back() -> None:
-    office = InMemoryOrg()
-    assert CoordinatorStateMachine(office.state, office.store, at=START - DAY).at == START
+    org = InMemoryOrg()
+    assert CoordinatorStateMachine(org.state, org.store, at=START - DAY).at == START
     assert (
-        CoordinatorStateMachine(office.state, office.store, at=START + timedelta(microseconds=1999)).at
+        CoordinatorStateMachine(org.state, org.store, at=START + timedelta(microseconds=1999)).at
         == START + TICK
     )
 
@@ -89,32 +89,32 @@ def test_nothing_is_written_before_the_founding() -> None:
 
 
 def test_each_signature_is_verified_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    office, verified, has_signed = InMemoryOrg(), [], Key.has_signed
+    org, verified, has_signed = InMemoryOrg(), [], Key.has_signed
 
     def counting(key: Key, envelope: Envelope) -> bool:
         verified.append(envelope)
         return has_signed(key, envelope)
 
     monkeypatch.setattr(Key, "has_signed", counting)
-    asked = office.ask()
-    office.declare(Reminder, "bob", request=asked.digest)
-    office.approve(asked)
+    asked = org.ask()
+    org.declare(Reminder, "bob", request=asked.digest)
+    org.approve(asked)
     assert len(verified) == 4
 
 
 def test_an_approval_short_of_the_quorum_is_neither_counted_nor_looked_up(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    office, asked_for, find = InMemoryOrg(), [], MemoryStore.find
+    org, asked_for, find = InMemoryOrg(), [], MemoryStore.find
 
     def noting(store: MemoryStore, label: str, **bounds: int | None) -> Sequence[StoredEntry]:
         asked_for.append(label.split()[0])
         return find(store, label, **bounds)
 
-    asked = office.ask()
+    asked = org.ask()
     monkeypatch.setattr(MemoryStore, "find", noting)
     monkeypatch.delattr(tally, "fill_seats")
-    office.approve(asked, "alice")
+    org.approve(asked, "alice")
     assert asked_for == [
         "released",
         "revocations",
@@ -122,6 +122,6 @@ def test_an_approval_short_of_the_quorum_is_neither_counted_nor_looked_up(
 
 
 def test_a_status_is_due_at_once_in_a_log_that_has_none() -> None:
-    office = InMemoryOrg()
-    without_status = replace(office.state, witnessing=CosignatureTracker())
-    assert next_change(without_status) == office.now
+    org = InMemoryOrg()
+    without_status = replace(org.state, witnessing=CosignatureTracker())
+    assert next_change(without_status) == org.now

@@ -12,7 +12,7 @@ from tests.harness.documents import DAY, HOUR, MINUTE, START, approval, need, su
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
 from tests.harness.table_tests import for_each_row
 from tests.kernel.results import OK, TICK
-from tests.rules.submission_helpers import approves, office_releasing, office_with, rejects
+from tests.rules.submission_helpers import approves, org_releasing, org_with, rejects
 
 WINDOW = 10 * MINUTE
 ALL = {"quorum": (need("engineering", 2), need("security", 2))}
@@ -38,100 +38,100 @@ ALL = {"quorum": (need("engineering", 2), need("security", 2))}
 def test_a_ceremony_ends_as_soon_as_its_end_is_certain(
     rule: dict[str, Any], acts: str, expected: EndReason | None
 ) -> None:
-    office = office_releasing(**rule)
-    asked = office.ask()
+    org = org_releasing(**rule)
+    asked = org.ask()
     for act in acts.split():
         if act[0] == "!":
-            office.block(act[1:], "alice bob")
+            org.block(act[1:], "alice bob")
         else:
-            (office.approve if act[0] == "+" else office.reject)(asked, act[1:])
-    assert office.case(asked).ending is expected
+            (org.approve if act[0] == "+" else org.reject)(asked, act[1:])
+    assert org.case(asked).ending is expected
 
 
 def test_a_request_expires_at_its_deadline_or_with_the_policy() -> None:
-    for office, end in (
+    for org, end in (
         (InMemoryOrg(), START + MINUTE + 3 * DAY),
         (InMemoryOrg(expires=START + HOUR), START + HOUR),
     ):
-        asked = office.ask()
-        office.wait(end - office.now - TICK)
-        assert (office.case(asked).ending, next_change(office.state)) == (None, end)
-        office.wait(TICK)
-        assert (office.case(asked).ending, office.case(asked).ended_at) == (EndReason.EXPIRED, end)
+        asked = org.ask()
+        org.wait(end - org.now - TICK)
+        assert (org.case(asked).ending, next_change(org.state)) == (None, end)
+        org.wait(TICK)
+        assert (org.case(asked).ending, org.case(asked).ended_at) == (EndReason.EXPIRED, end)
 
 
 def test_approvals_that_a_coordinator_took_after_the_deadline_commit_nothing() -> None:
-    office = InMemoryOrg()
-    asked = office.approve(office.ask(), "alice")
-    office.now += 3 * DAY
-    office.force("statement", approval("carol", asked, office.now, ROLES).to_json(), asked)
-    assert find_ending(office.case(asked), office.state, office.store, at=office.now) is EndReason.EXPIRED
+    org = InMemoryOrg()
+    asked = org.approve(org.ask(), "alice")
+    org.now += 3 * DAY
+    org.force("statement", approval("carol", asked, org.now, ROLES).to_json(), asked)
+    assert find_ending(org.case(asked), org.state, org.store, at=org.now) is EndReason.EXPIRED
 
 
 def test_the_first_commit_ends_the_other_requests_for_its_version() -> None:
-    office = InMemoryOrg()
+    org = InMemoryOrg()
     others = (
-        office.ask("bob"),
-        office.ask("dan", artifacts=(subject(content=b"evil"),)),
-        office.ask("bob", "break-glass"),
+        org.ask("bob"),
+        org.ask("dan", artifacts=(subject(content=b"evil"),)),
+        org.ask("bob", "break-glass"),
     )
-    later = office.ask("bob", version="2.0")
-    office.release()
-    assert [office.case(each).ending for each in (*others, later)] == [EndReason.SUPERSEDED] * 3 + [None]
+    later = org.ask("bob", version="2.0")
+    org.release()
+    assert [org.case(each).ending for each in (*others, later)] == [EndReason.SUPERSEDED] * 3 + [None]
 
 
 def test_a_revocation_ends_a_request_for_its_bytes_and_a_hold_does_not() -> None:
-    office = InMemoryOrg()
-    office.release()
-    asked = office.ask(version="2.0", artifacts=(subject(),))
-    office.release(action="hold")
-    assert office.case(asked).ending is None
-    office.release(action="revoke")
-    assert office.case(asked).ending is EndReason.SUPERSEDED
+    org = InMemoryOrg()
+    org.release()
+    asked = org.ask(version="2.0", artifacts=(subject(),))
+    org.release(action="hold")
+    assert org.case(asked).ending is None
+    org.release(action="revoke")
+    assert org.case(asked).ending is EndReason.SUPERSEDED
 
 
 def test_the_veto_window_runs_from_the_quorum_and_no_further_approval_moves_it() -> None:
-    office = InMemoryOrg()
-    asked = office.approve(office.ask(action="break-glass"), "alice")
-    office.wait(HOUR)
-    met = office.now
-    office.approve(asked, "carol")
-    office.wait(WINDOW - TICK)
-    office.approve(asked, "dan")
-    assert who_could_veto(office.case(asked).ceremony, frozenset()) == ("bob",)
-    assert (office.case(asked).ending, next_change(office.state)) == (None, met + WINDOW)
-    office.wait(TICK)
-    assert office.case(asked).is_committed
+    org = InMemoryOrg()
+    asked = org.approve(org.ask(action="break-glass"), "alice")
+    org.wait(HOUR)
+    met = org.now
+    org.approve(asked, "carol")
+    org.wait(WINDOW - TICK)
+    org.approve(asked, "dan")
+    assert who_could_veto(org.case(asked).ceremony, frozenset()) == ("bob",)
+    assert (org.case(asked).ending, next_change(org.state)) == (None, met + WINDOW)
+    org.wait(TICK)
+    assert org.case(asked).is_committed
 
 
 def test_the_window_ends_once_nobody_is_left_who_could_veto() -> None:
-    office = InMemoryOrg()
-    asked = office.approve(office.ask("bob", "break-glass"))
-    assert office.case(asked).ending is None
-    assert office.case(office.approve(asked, "dan")).is_committed
+    org = InMemoryOrg()
+    asked = org.approve(org.ask("bob", "break-glass"))
+    assert org.case(asked).ending is None
+    assert org.case(org.approve(asked, "dan")).is_committed
 
 
 def test_a_quorum_that_a_block_broke_gets_a_new_window() -> None:
-    office = InMemoryOrg()
-    asked = office.approve(office.ask(action="break-glass"))
-    office.block("carol", "carol")
-    office.wait(HOUR)
-    office.approve(asked, "dan")
-    assert next_change(office.state) == office.now + WINDOW
+    org = InMemoryOrg()
+    asked = org.approve(org.ask(action="break-glass"))
+    org.block("carol", "carol")
+    org.wait(HOUR)
+    org.approve(asked, "dan")
+    assert next_change(org.state) == org.now + WINDOW
 
 
 def test_a_window_outlasts_the_deadline_and_not_the_expiry() -> None:
-    office = InMemoryOrg()
+    org = InMemoryOrg()
     notes = RequestNotes(deadline=START + HOUR).to_json()
-    vetoed, kept = (office.ask(action="break-glass", version=each, notes=notes) for each in "12")
-    short = office.ask(action="break-glass", version="3", notes=None, expires=START + HOUR)
-    office.now = START + HOUR - TICK
+    vetoed, kept = (org.ask(action="break-glass", version=each, notes=notes) for each in "12")
+    short = org.ask(action="break-glass", version="3", notes=None, expires=START + HOUR)
+    org.now = START + HOUR - TICK
     for each in vetoed, kept, short:
-        office.approve(each)
-    office.wait(WINDOW - TICK)
-    assert rejects(office, vetoed, "bob") == OK
-    office.wait(TICK)
-    assert [office.case(each).ending for each in (vetoed, kept, short)] == [
+        org.approve(each)
+    org.wait(WINDOW - TICK)
+    assert rejects(org, vetoed, "bob") == OK
+    org.wait(TICK)
+    assert [org.case(each).ending for each in (vetoed, kept, short)] == [
         EndReason.REJECTED,
         EndReason.COMMITTED,
         EndReason.EXPIRED,
@@ -139,28 +139,28 @@ def test_a_window_outlasts_the_deadline_and_not_the_expiry() -> None:
 
 
 def test_roles_are_invited_in_turn_but_in_an_emergency_all_at_once() -> None:
-    office = office_with(turns=("absent", "engineering", "security"))
-    asked, urgent = office.ask(), office.ask(action="break-glass", version="2")
+    org = org_with(turns=("absent", "engineering", "security"))
+    asked, urgent = org.ask(), org.ask(action="break-glass", version="2")
     engineers, security = ("alice", "bob"), ("carol", "dan")
-    assert whose_turn(office.case(asked), office.state) == {"engineering": engineers, "security": ()}
-    assert whose_turn(office.case(urgent), office.state) == {"engineering": engineers, "security": security}
-    office.approve(asked, "alice")
-    assert whose_turn(office.case(asked), office.state) == {"engineering": (), "security": security}
-    office.reject(asked, "rita")
-    assert whose_turn(office.case(asked), office.state) == {"engineering": (), "security": ()}
+    assert whose_turn(org.case(asked), org.state) == {"engineering": engineers, "security": ()}
+    assert whose_turn(org.case(urgent), org.state) == {"engineering": engineers, "security": security}
+    org.approve(asked, "alice")
+    assert whose_turn(org.case(asked), org.state) == {"engineering": (), "security": security}
+    org.reject(asked, "rita")
+    assert whose_turn(org.case(asked), org.state) == {"engineering": (), "security": ()}
 
 
 def test_whoever_is_blocked_is_awaited_only_if_they_have_another_key() -> None:
-    office = InMemoryOrg()
-    asked = office.approve(office.ask(), "dan")
-    office.block("dan", "dan")
-    office.block("carol", "carol")
-    assert whose_turn(office.case(asked), office.state)["security"] == ("dan",)
-    office.wait(MINUTE)
-    assert (approves(office, asked, "dan"), approves(office, asked, "dan/spare")) == ("key.blocked", OK)
+    org = InMemoryOrg()
+    asked = org.approve(org.ask(), "dan")
+    org.block("dan", "dan")
+    org.block("carol", "carol")
+    assert whose_turn(org.case(asked), org.state)["security"] == ("dan",)
+    org.wait(MINUTE)
+    assert (approves(org, asked, "dan"), approves(org, asked, "dan/spare")) == ("key.blocked", OK)
 
 
 @for_each_row("by, objectors", [("carol", {"carol"}), ("rita", set())])
 def test_a_requester_who_cancels_is_no_objector(by: str, objectors: set[str]) -> None:
-    office = InMemoryOrg()
-    assert office.case(office.reject(office.ask(), by)).objectors == objectors
+    org = InMemoryOrg()
+    assert org.case(org.reject(org.ask(), by)).objectors == objectors

@@ -10,13 +10,13 @@ from tests.harness.documents import DAY, MINUTE, subject
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.harness.table_tests import for_each_row
 from tests.kernel.results import FOREIGN, OK
-from tests.rules.submission_helpers import asks, office_with
+from tests.rules.submission_helpers import asks, org_with
 
 SAME, OTHER = (subject(),), (subject(content=b"other"),)
 
 
-def lifting(office: InMemoryOrg, *taken_back: Request) -> frozenset[str]:
-    return frozenset(office.case(each).chain[-1].entry.digest for each in taken_back)
+def lifting(org: InMemoryOrg, *taken_back: Request) -> frozenset[str]:
+    return frozenset(org.case(each).chain[-1].entry.digest for each in taken_back)
 
 
 @pytest.mark.slow
@@ -50,87 +50,87 @@ def lifting(office: InMemoryOrg, *taken_back: Request) -> frozenset[str]:
     ],
 )
 def test_what_may_be_asked_follows_from_what_was_approved(before: str, asked: str, expected: str) -> None:
-    office = InMemoryOrg()
-    done = [office.release(action=each) for each in before.split()]
+    org = InMemoryOrg()
+    done = [org.release(action=each) for each in before.split()]
     action, version, content, *lifts = asked.split()
-    lifted = lifting(office, *done[1:]) if lifts else frozenset()
-    office.wait(MINUTE)
+    lifted = lifting(org, *done[1:]) if lifts else frozenset()
+    org.wait(MINUTE)
     assert (
-        asks(office, "rita", action, version, artifacts=SAME if content == "same" else OTHER, lifts=lifted)
+        asks(org, "rita", action, version, artifacts=SAME if content == "same" else OTHER, lifts=lifted)
         == expected
     )
 
 
 def test_a_version_keeps_its_spelling() -> None:
-    office = InMemoryOrg()
-    other = office.ask("bob", version="1.0-RC1")
-    office.release("1.0-rc1")
-    assert (office.case(other).ending, asks(office, version="1.0-RC1")) == (
+    org = InMemoryOrg()
+    other = org.ask("bob", version="1.0-RC1")
+    org.release("1.0-rc1")
+    assert (org.case(other).ending, asks(org, version="1.0-RC1")) == (
         EndReason.SUPERSEDED,
         "request.version_case",
     )
 
 
 def test_a_revocation_of_shared_bytes_does_not_free_another_version_for_others() -> None:
-    office = InMemoryOrg()
-    office.release()
-    office.release("2.0", artifacts=SAME)
-    lifts = lifting(office, office.release(action="revoke"))
-    assert asks(office, version="2.0", artifacts=OTHER, lifts=lifts) == "request.other_bytes"
+    org = InMemoryOrg()
+    org.release()
+    org.release("2.0", artifacts=SAME)
+    lifts = lifting(org, org.release(action="revoke"))
+    assert asks(org, version="2.0", artifacts=OTHER, lifts=lifts) == "request.other_bytes"
 
 
 def test_a_release_is_revoked_again_for_more_files_or_after_a_lift() -> None:
-    office = InMemoryOrg()
-    office.release()
-    revocations = office.release(action="revoke", artifacts=()), office.release(action="revoke")
-    office.release(lifts=lifting(office, *revocations))
-    assert asks(office, action="revoke") == OK
+    org = InMemoryOrg()
+    org.release()
+    revocations = org.release(action="revoke", artifacts=()), org.release(action="revoke")
+    org.release(lifts=lifting(org, *revocations))
+    assert asks(org, action="revoke") == OK
 
 
 def test_a_request_that_lifts_a_hold_outlives_it() -> None:
-    office = InMemoryOrg()
-    office.release()
-    lifts = lifting(office, office.release(action="hold"))
-    office.wait(2 * DAY)
-    asked = office.ask(lifts=lifts)
-    office.wait(2 * DAY)
-    assert office.case(office.approve(asked)).is_committed
-    assert asks(office, lifts=lifts) == "request.already_approved"
+    org = InMemoryOrg()
+    org.release()
+    lifts = lifting(org, org.release(action="hold"))
+    org.wait(2 * DAY)
+    asked = org.ask(lifts=lifts)
+    org.wait(2 * DAY)
+    assert org.case(org.approve(asked)).is_committed
+    assert asks(org, lifts=lifts) == "request.already_approved"
 
 
 def test_after_a_loss_a_release_whose_entries_are_gone_is_revoked_by_its_version_alone() -> None:
     """With a thousand invented hashes in each, 95 revocations filled the status file for good."""
-    office = InMemoryOrg()
-    office.change(log=witnessed_log(origin="log.acme.example/2"))
-    assert asks(office, action="revoke") == "request.foreign_bytes"
-    assert asks(office, action="revoke", artifacts=()) == OK
+    org = InMemoryOrg()
+    org.change(log=witnessed_log(origin="log.acme.example/2"))
+    assert asks(org, action="revoke") == "request.foreign_bytes"
+    assert asks(org, action="revoke", artifacts=()) == OK
 
 
 def test_a_release_that_no_witness_saw_in_time_is_asked_for_again() -> None:
-    office = InMemoryOrg()
-    office.release(witness="")
-    assert asks(office, "bob") == "request.already_approved"
-    office.wait(7 * DAY)
-    assert asks(office, "bob") == OK
+    org = InMemoryOrg()
+    org.release(witness="")
+    assert asks(org, "bob") == "request.already_approved"
+    org.wait(7 * DAY)
+    assert asks(org, "bob") == OK
 
 
 def test_break_glass_has_a_quota_for_each_product_and_quarter() -> None:
-    office = office_with(break_glass_per_quarter=1)
-    waiting = office.ask("bob", "break-glass", "2.0")
-    first = office.release(action="break-glass")
-    assert office.case(waiting).ending is EndReason.VOID
-    office.declare(Report, "alice", request=first.digest, text=FOREIGN)
-    assert asks(office, action="break-glass", version="3") == "break_glass.quota"
-    assert asks(office, action="break-glass", version="3", product="gadget") == OK
-    office.wait(91 * DAY)
-    assert asks(office, action="break-glass", version="3") == OK
+    org = org_with(break_glass_per_quarter=1)
+    waiting = org.ask("bob", "break-glass", "2.0")
+    first = org.release(action="break-glass")
+    assert org.case(waiting).ending is EndReason.VOID
+    org.declare(Report, "alice", request=first.digest, text=FOREIGN)
+    assert asks(org, action="break-glass", version="3") == "break_glass.quota"
+    assert asks(org, action="break-glass", version="3", product="gadget") == OK
+    org.wait(91 * DAY)
+    assert asks(org, action="break-glass", version="3") == OK
 
 
 def test_an_overdue_report_stops_the_next_break_glass() -> None:
-    office = InMemoryOrg()
-    first = office.release(action="break-glass")
-    assert asks(office, action="break-glass", version="2") == OK
-    office.wait(3 * DAY)
-    assert asks(office, action="break-glass", version="3") == "break_glass.report_due"
-    office.declare(Report, "alice", request=first.digest, text=FOREIGN)
-    assert asks(office, action="break-glass", version="3") == OK
+    org = InMemoryOrg()
+    first = org.release(action="break-glass")
+    assert asks(org, action="break-glass", version="2") == OK
+    org.wait(3 * DAY)
+    assert asks(org, action="break-glass", version="3") == "break_glass.report_due"
+    org.declare(Report, "alice", request=first.digest, text=FOREIGN)
+    assert asks(org, action="break-glass", version="3") == OK

@@ -39,8 +39,8 @@ def answer(acme: ExampleOrg, bundle: bytes, status: bytes | None = None, **trust
     question = VerificationInput(files=(ArtifactFile(path=ARTIFACT, sha256=subject().digest.sha256),))
     try:
         verify(bundle, trust, question, status=open_status(status, trust) if status else None, at=acme.now)
-    except QuorumsealError as refusal:
-        return refusal.code
+    except QuorumsealError as error:
+        return error.code
     return VERIFIED
 
 

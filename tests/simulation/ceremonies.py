@@ -70,14 +70,14 @@ class HostileCeremony:
         dated = START + 2 * DAY * self._uses(Attack.PROLONG)
         # A trick that works would go unnoticed in a ceremony that fails anyway.
         self.case = teams.draw_case(story, dated, flaws=0.1 if self.tricks else 0.75)
-        self.terms, self.asked, self.stolen = self.case.terms, self.case.asked, self.case.stolen
+        self.settings, self.asked, self.stolen = self.case.settings, self.case.asked, self.case.stolen
         story.tell(*teams.describe(self.case), *(f"the coordinator {each}" for each in self.tricks))
         story.reach(*self.tricks)
 
         self.governors = self._draw_governors()
-        self.governance = teams.write_policy(self.terms, " ".join(self.governors))
+        self.governance = teams.write_policy(self.settings, " ".join(self.governors))
         self.now, self.log = START, UncheckedLog(self.governance, START)
-        honest = [who for who in self.terms.witnesses if who not in self.stolen]
+        honest = [who for who in self.settings.witnesses if who not in self.stolen]
         self.witnesses = [HonestWitness(who, self.governance.root.digest) for who in honest]
         self.sightings: dict[str, dict[tuple[int, str], ModelCosignature]] = {who: {} for who in honest}
         self.meaning: dict[str, Event] = {}
@@ -88,7 +88,7 @@ class HostileCeremony:
             self.label,
             self.governance.policy,
             self.asked.dated,
-            self.terms.action,
+            self.settings.action,
             expires=self.asked.expires,
             on_behalf_of=self.asked.on_behalf_of,
             waivers=self.asked.waivers,
@@ -112,7 +112,7 @@ class HostileCeremony:
         self._note(self.log.commit(self.request, self._date()), EventKind.COMMIT)
         self._wait_for(Attack.WITHHOLD)
         self._show(self.log)
-        if stolen := " ".join(who for who in self.terms.witnesses if who in self.stolen):
+        if stolen := " ".join(who for who in self.settings.witnesses if who in self.stolen):
             self.log.cosign(stolen, START)
         self._judge(self._bundle())
 
@@ -200,7 +200,7 @@ class HostileCeremony:
     def _show(self, log: UncheckedLog, probability: float = 1) -> None:
         for witness in self.story.some(self.witnesses, probability):
             has_cosigned = witness.look(log, self.now)
-            self.story.tell(f"witness {witness.laptop} looks: {witness.refusal or 'cosigned'}")
+            self.story.tell(f"witness {witness.laptop} looks: {witness.error or 'cosigned'}")
             for index, entry in enumerate(log.entries if has_cosigned else ()):
                 sighting = ModelCosignature(self._event(entry), dated=entry.at, at=self.now)
                 self.sightings[witness.laptop].setdefault((index, entry.digest), sighting)
@@ -209,8 +209,8 @@ class HostileCeremony:
         story = self.story
         own_keys = {owner(each) for each in self.governors if not each.endswith("/phone")}
         truth = GroundTruth(
-            terms=self.terms,
-            has_root_quorum=len(own_keys & self.terms.persons) >= teams.ROOT_SEATS,
+            settings=self.settings,
+            has_root_quorum=len(own_keys & self.settings.persons) >= teams.ROOT_SEATS,
             asked=self.asked,
             stolen=self.stolen,
             sightings={who: list(seen.values()) for who, seen in self.sightings.items()},
@@ -234,8 +234,8 @@ class HostileCeremony:
         try:
             verify(write_file(bundle), self.governance.trust(), question, status=None, at=wish.at)
             verdict = "accepted"
-        except QuorumsealError as refusal:
-            verdict = refusal.code
+        except QuorumsealError as error:
+            verdict = error.code
         story.tell(
             f"on {wish.at:%F} a consumer{' who allows break-glass' * wish.allows_break_glass}"
             f" takes {content!r} for {product} {version}: {verdict}"

@@ -148,8 +148,8 @@ class VerificationAttempt:
     def _open(self, status_file: bytes) -> bool:
         try:
             self.opened.append(open_status(status_file, self.trust))
-        except QuorumsealError as refusal:
-            self.story.tell(f"  it is passed over: {refusal.code}")
+        except QuorumsealError as error:
+            self.story.tell(f"  it is passed over: {error.code}")
             return False
         return True
 
@@ -203,8 +203,8 @@ class VerificationAttempt:
             status = merge_statuses(self.opened) if self.opened else None
             verify(bundle, self.trust, question, status=status, at=self.consumer.at)
             verdict = "accepted"
-        except QuorumsealError as refusal:
-            verdict = refusal.code
+        except QuorumsealError as error:
+            verdict = error.code
         self.story.tell(f"the verdict: {verdict}")
         self.story.reach(verdict)
         return verdict == "accepted"

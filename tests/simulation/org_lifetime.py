@@ -215,9 +215,7 @@ class OrgLifetime:
         )
 
     def _read_outcomes(self) -> tuple[Outcome, ...]:
-        assert self.witness.look(self.log.fork(), self.now), (
-            f"an honest log is refused: {self.witness.refusal}"
-        )
+        assert self.witness.look(self.log.fork(), self.now), f"an honest log is refused: {self.witness.error}"
         assert self.witness.ledger is not None
         return self.witness.ledger.outcomes
 

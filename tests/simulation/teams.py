@@ -24,14 +24,14 @@ _Facts = TypeVar("_Facts", ModelPolicy, ModelRequest, ModelDecision)
 
 
 class RandomCeremony(Frozen):
-    terms: ModelPolicy
+    settings: ModelPolicy
     asked: ModelRequest
     approvals: tuple[ModelDecision, ...]
     stolen: frozenset[str]
 
     @property
     def is_approved(self) -> bool:
-        return is_approved(self.terms, self.asked, self.approvals)
+        return is_approved(self.settings, self.asked, self.approvals)
 
 
 def draw_case(story: RandomScenario, dated: datetime, *, flaws: float) -> RandomCeremony:
@@ -52,14 +52,16 @@ def draw_case(story: RandomScenario, dated: datetime, *, flaws: float) -> Random
 
 def _draw_any_case(story: RandomScenario, action: str, dated: datetime, *, is_raid: bool) -> RandomCeremony:
     """In a raid only the thieves want it, and a changed page gets every passkey to sign."""
-    terms, stolen = _draw_terms(story, action), story.sample(SIGNERS, story.choice((0, 1, 1, 2, 2, 3)))
+    settings, stolen = _draw_settings(story, action), story.sample(SIGNERS, story.choice((0, 1, 1, 2, 2, 3)))
     if is_raid:
         approvals = [replace_fact(draw_approval(story, who), by_passkey=False) for who in stolen]
         approvals += [replace_fact(draw_approval(story, who), by_passkey=True) for who in PERSONS]
     else:
         approvals = [draw_approval(story, who) for who in story.choices(SIGNERS, k=8)]
-    asked = _draw_request(story, terms, dated)
-    return RandomCeremony(terms=terms, asked=asked, approvals=tuple(approvals), stolen=frozenset(stolen))
+    asked = _draw_request(story, settings, dated)
+    return RandomCeremony(
+        settings=settings, asked=asked, approvals=tuple(approvals), stolen=frozenset(stolen)
+    )
 
 
 def _change_one_fact(story: RandomScenario, case: RandomCeremony) -> RandomCeremony:
@@ -68,17 +70,17 @@ def _change_one_fact(story: RandomScenario, case: RandomCeremony) -> RandomCerem
         return replace_fact(facts, **{field: getattr(other, field)})
 
     if story.chance(0.2):
-        terms = _draw_terms(story, case.terms.action)
-        return replace(case, terms=mix(case.terms, terms, "roles_of requesters waivable"))
+        settings = _draw_settings(story, case.settings.action)
+        return replace(case, settings=mix(case.settings, settings, "roles_of requesters waivable"))
     if story.chance(0.4):
-        other = _draw_request(story, case.terms, case.asked.dated)
+        other = _draw_request(story, case.settings, case.asked.dated)
         return replace(case, asked=mix(case.asked, other, "who by_passkey on_behalf_of waivers lifts"))
     first, *rest = story.sample(case.approvals, len(case.approvals))
     changed = mix(first, draw_approval(story, story.choice(SIGNERS)), "who who by_passkey roles checks")
     return replace(case, approvals=(changed, *rest))
 
 
-def _draw_terms(story: RandomScenario, action: str) -> ModelPolicy:
+def _draw_settings(story: RandomScenario, action: str) -> ModelPolicy:
     is_temporary = action in ("break-glass", "hold")
     requester_counts = story.chance(0.4)
     least = 2 if is_temporary or requester_counts else 1
@@ -101,13 +103,13 @@ def _draw_terms(story: RandomScenario, action: str) -> ModelPolicy:
     )
 
 
-def _draw_request(story: RandomScenario, terms: ModelPolicy, dated: datetime) -> ModelRequest:
+def _draw_request(story: RandomScenario, settings: ModelPolicy, dated: datetime) -> ModelRequest:
     return ModelRequest(
         who=story.choice(SIGNERS),
         by_passkey=story.chance(0.2),
         on_behalf_of=story.choice(SIGNERS) if story.chance(0.7) else None,
         waivers=frozenset(story.some(CHECKS, 0.3)),
-        lifts=terms.action == "release" and story.chance(0.4),
+        lifts=settings.action == "release" and story.chance(0.4),
         dated=dated,
         expires=dated + story.choice((7, 7, 20)) * DAY,
     )
@@ -136,13 +138,13 @@ def draw_rejection(story: RandomScenario, case: RandomCeremony) -> ModelDecision
 
 
 def describe(case: RandomCeremony) -> Iterator[str]:
-    terms, asked = case.terms, case.asked
-    yield from (f"{who} holds {in_words(roles)}" for who, roles in terms.roles_of.items())
-    needs = (f"{each.seats} of {each.name} (checks: {in_words(each.checks)})" for each in terms.quorum)
-    yield f"a {terms.action} needs {' and '.join(needs)}; waivable: {in_words(terms.waivable)}"
-    yield f"{in_words(terms.requesters)} may ask, and {'count' if terms.requester_counts else 'do not count'}"
-    yield f"veto: {in_words(terms.veto)}; witnesses: {terms.threshold} of {in_words(terms.witnesses)}"
-    yield f"the policy expires on {terms.expires:%F}; stolen: {in_words(case.stolen)}"
+    settings, asked = case.settings, case.asked
+    yield from (f"{who} holds {in_words(roles)}" for who, roles in settings.roles_of.items())
+    needs = (f"{each.seats} of {each.name} (checks: {in_words(each.checks)})" for each in settings.quorum)
+    yield f"a {settings.action} needs {' and '.join(needs)}; waivable: {in_words(settings.waivable)}"
+    yield f"{in_words(settings.requesters)} may ask, and {'count' if settings.requester_counts else 'do not count'}"
+    yield f"veto: {in_words(settings.veto)}; witnesses: {settings.threshold} of {in_words(settings.witnesses)}"
+    yield f"the policy expires on {settings.expires:%F}; stolen: {in_words(case.stolen)}"
     yield (
         f"{asked.who} asks{' by passkey' * asked.by_passkey} for {asked.on_behalf_of or 'nobody else'},"
         f" from {asked.dated:%F} to {asked.expires:%F}{', with lifts' * asked.lifts};"
@@ -155,7 +157,7 @@ def draw_label(story: RandomScenario, who: str, *, by_passkey: bool) -> str:
     return f"{who}/phone" if by_passkey else story.choice((who, f"{who}/2"))
 
 
-def write_policy(terms: ModelPolicy, signed_by: str) -> PolicyFixture:
+def write_policy(settings: ModelPolicy, signed_by: str) -> PolicyFixture:
     keys = {who: f"{who} {who}/2 {who}/phone" for who in SIGNERS}
     root = Root(
         organisation="acme",
@@ -163,23 +165,23 @@ def write_policy(terms: ModelPolicy, signed_by: str) -> PolicyFixture:
         signers=tuple(signer(keys[who], "root", machine=who in MACHINES) for who in SIGNERS),
     )
     only_rule = rule(
-        terms.action,
-        [need(each.name, each.seats, " ".join(each.checks)) for each in terms.quorum],
-        " ".join(terms.requesters),
+        settings.action,
+        [need(each.name, each.seats, " ".join(each.checks)) for each in settings.quorum],
+        " ".join(settings.requesters),
         products=names("widget"),
-        requester_counts=terms.requester_counts,
-        veto=terms.veto,
-        waivable=terms.waivable,
-        lasts=terms.lasts,
+        requester_counts=settings.requester_counts,
+        veto=settings.veto,
+        waivable=settings.waivable,
+        lasts=settings.lasts,
     )
     policy = replace(
         FIRST.policy,
-        expires=terms.expires,
+        expires=settings.expires,
         signers=tuple(
             signer(keys[who], " ".join(roles), machine=who in MACHINES)
-            for who, roles in terms.roles_of.items()
+            for who, roles in settings.roles_of.items()
         ),
         rules=(only_rule,),
-        log=log(" ".join(terms.witnesses), terms.threshold),
+        log=log(" ".join(settings.witnesses), settings.threshold),
     )
     return PolicyFixture.found(root, policy, signed_by)

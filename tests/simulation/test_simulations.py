@@ -63,8 +63,12 @@ def test_after_years_old_keys_get_only_what_is_granted_and_honest_releases_stand
 
 
 def test_the_oracle_imports_only_itself_and_the_standard_library() -> None:
-    folder = Path(oracle.__file__).parent
-    files = [*folder.rglob("*.py"), folder.parent / "__init__.py", folder.parent.parent / "__init__.py"]
+    directory = Path(oracle.__file__).parent
+    files = [
+        *directory.rglob("*.py"),
+        directory.parent / "__init__.py",
+        directory.parent.parent / "__init__.py",
+    ]
     nodes = [node for file in files for node in ast.walk(ast.parse(file.read_text()))]
     imported = {alias.name for node in nodes if isinstance(node, ast.Import) for alias in node.names}
     imported |= {node.module or "." for node in nodes if isinstance(node, ast.ImportFrom)}

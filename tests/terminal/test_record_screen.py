@@ -33,31 +33,31 @@ def drawn(draw: Callable[[Screen], object]) -> str:
     return stream.getvalue()
 
 
-def review(office: OrgWithFindings, *found: Finding) -> str:
-    record = office.record()
+def review(org: OrgWithFindings, *found: Finding) -> str:
+    record = org.record()
     return drawn(lambda screen: draw_review(screen, record, CAROL, record.requests[-1].digest, found))
 
 
-def show(office: OrgWithFindings) -> str:
-    return drawn(lambda screen: draw_record(screen, office.record(), CAROL))
+def show(org: OrgWithFindings) -> str:
+    return drawn(lambda screen: draw_record(screen, org.record(), CAROL))
 
 
 def test_a_seat_whose_key_was_revoked_is_not_said_to_have_stayed_empty() -> None:
-    (office := OrgWithFindings()).release(by="alice dan")
+    (org := OrgWithFindings()).release(by="alice dan")
     others = tuple(each for each in POLICY.signers if each.name != "dan")
-    office.change(signers=others, revoked_keys=revoked_keys("dan"))
-    assert "security     the key that approved it is revoked" in show(office)
+    org.change(signers=others, revoked_keys=revoked_keys("dan"))
+    assert "security     the key that approved it is revoked" in show(org)
 
 
 def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
-    office = OrgWithFindings()
-    asked = office.ask(notes=office.because("Faster start-up."))
-    office.approve(asked, "alice", notes=office.found(SCRIPT, BUILT, why="Our helper"))
+    org = OrgWithFindings()
+    asked = org.ask(notes=org.because("Faster start-up."))
+    org.approve(asked, "alice", notes=org.found(SCRIPT, BUILT, why="Our helper"))
     address = Finding(
         code="address", mark=Severity.WARNING, says="A new address", quotes=("https://x.example",)
     )
-    last = drawn(lambda screen: draw_next(screen, office.record(), CAROL))
-    assert review(office, BUILT, address) + last == dedent("""\
+    last = drawn(lambda screen: draw_next(screen, org.record(), CAROL))
+    assert review(org, BUILT, address) + last == dedent("""\
         ○ widget 1.0 waits for you or dan; ends in 2 days
         ✗ 2 warnings. Ask before you approve.
 
@@ -88,32 +88,30 @@ def test_a_review_has_verdict_findings_seats_and_words_in_that_order() -> None:
 
 
 def test_whoever_warned_is_not_blamed_for_lacking_the_echo_of_their_own_warning() -> None:
-    office = OrgWithFindings()
-    office.approve(office.ask(), "alice", notes=office.found(SCRIPT))
-    text = review(
-        office, Finding(code=COLLEAGUE_WARNED, mark=Severity.ALARM, says="alice signed with warnings")
-    )
+    org = OrgWithFindings()
+    org.approve(org.ask(), "alice", notes=org.found(SCRIPT))
+    text = review(org, Finding(code=COLLEAGUE_WARNED, mark=Severity.ALARM, says="alice signed with warnings"))
     assert ("✗ 1 warning." in text, "Ask why" in text) == (True, False)
 
 
 def test_there_is_no_all_clear() -> None:
-    (office := OrgWithFindings()).ask()
-    assert review(office, BUILT).splitlines()[1] == "? No program judged what the code does."
+    (org := OrgWithFindings()).ask()
+    assert review(org, BUILT).splitlines()[1] == "? No program judged what the code does."
 
 
 def test_the_review_of_a_revocation_says_so_first() -> None:
-    (office := OrgWithFindings()).release()
-    office.ask("rita", "revoke")
-    text = review(office)
+    (org := OrgWithFindings()).release()
+    org.ask("rita", "revoke")
+    text = review(org)
     assert text.startswith("○ The revocation of widget 1.0 waits for alice or bob, and for you or dan")
     assert "rita asks to revoke it for good" in text
 
 
 def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
-    office = OrgWithFindings()
-    office.approve(office.approve(office.ask(), "alice", notes=office.found(SCRIPT)), "carol")
-    office.look()
-    assert show(office) == dedent("""\
+    org = OrgWithFindings()
+    org.approve(org.approve(org.ask(), "alice", notes=org.found(SCRIPT)), "carol")
+    org.look()
+    assert show(org) == dedent("""\
         ! widget 1.0 is published, despite 1 warning
 
         Found by alice
@@ -133,9 +131,7 @@ def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
 
         Get its bundle:  quorumseal fetch widget@1.0
         """)
-    assert office.record().main in drawn(
-        lambda screen: draw_record(screen, office.record(), CAROL, explain=True)
-    )
+    assert org.record().main in drawn(lambda screen: draw_record(screen, org.record(), CAROL, explain=True))
 
 
 @for_each_row(
@@ -149,10 +145,10 @@ def test_show_has_the_timeline_and_no_digest_unless_asked() -> None:
     ],
 )
 def test_a_members_words_stay_behind_a_fence_and_never_get_a_tick(text: str) -> None:
-    office = OrgWithFindings()
+    org = OrgWithFindings()
     lie = Finding(code="built", mark=Severity.PROVED, says=text, quotes=(text,) * 3)
-    office.approve(office.ask(notes=office.because(text)), "alice", notes=office.found(lie, SCRIPT, why=text))
-    for screen in (review(office), show(office)):
+    org.approve(org.ask(notes=org.because(text)), "alice", notes=org.found(lie, SCRIPT, why=text))
+    for screen in (review(org), show(org)):
         lines = screen.splitlines()
         assert all(line.isprintable() and line.count("│") <= 1 for line in lines)
         assert all(line.lstrip(" »").startswith("│") for line in lines if "EVIL" in line)
@@ -161,20 +157,20 @@ def test_a_members_words_stay_behind_a_fence_and_never_get_a_tick(text: str) -> 
 
 
 def test_no_alarm_warning_or_doubt_is_folded_away_but_calm_findings_are() -> None:
-    office = OrgWithFindings()
+    org = OrgWithFindings()
     marks = (Severity.FACT, Severity.UNKNOWN, Severity.WARNING, Severity.ALARM)
     found = [Finding(code="c", mark=mark, says=f"{mark}{number}") for mark in marks for number in range(10)]
-    office.approve(office.ask(), "alice", notes=office.found(*found))
-    text = show(office)
+    org.approve(org.ask(), "alice", notes=org.found(*found))
+    text = show(org)
     assert [text.count(f"{sign} │ ") for sign in "✗!?·"] == [10, 10, 10, 4]
     assert "· 6 more facts" in text
 
 
 def test_missing_findings_are_an_alarm_and_their_signer_gets_no_tick() -> None:
-    office = OrgWithFindings()
-    office.release()
-    office.attachments.clear()
-    text = show(office)
+    org = OrgWithFindings()
+    org.release()
+    org.attachments.clear()
+    text = show(org)
     assert "Found by you and alice\n  ✗ What was found is missing" in text
     assert "✓" not in text
 
@@ -197,42 +193,42 @@ def test_missing_findings_are_an_alarm_and_their_signer_gets_no_tick() -> None:
 def test_the_first_line_says_published_only_while_that_is_true(
     actions: str, days: int, mark: Severity, words: str
 ) -> None:
-    office = OrgWithFindings()
+    org = OrgWithFindings()
     for action in actions.split():
-        office.release(action=action)
-    office.wait(days * DAY)
-    assert verdict_line(office.record(), CAROL) == (mark, f"widget 1.0 {words}")
+        org.release(action=action)
+    org.wait(days * DAY)
+    assert verdict_line(org.record(), CAROL) == (mark, f"widget 1.0 {words}")
 
 
 def test_each_viewer_is_told_only_commands_of_their_own() -> None:
     def told(name: str | None, version: str = "1.0") -> list[str]:
-        found = next_commands(office.record(version), Viewer(name=name, options=" --home h"))
+        found = next_commands(org.record(version), Viewer(name=name, options=" --home h"))
         return [command.removeprefix("quorumseal ").replace(f" widget@{version}", "") for _, command in found]
 
-    office = OrgWithFindings()
-    first = office.ask()
-    office.wait(HOUR)
+    org = OrgWithFindings()
+    first = org.ask()
+    org.wait(HOUR)
     assert [told(each) for each in ("carol", "rita", None)] == [
         ["approve --home h"],
         ["remind --home h"],
         ["wait --home h"],
     ]
-    office.ask("bob")
+    org.ask("bob")
     assert f"approve --request {first.digest[7:19]} --home h" in told("carol")
-    office.approve(office.ask("rita", "break-glass", "2.0"))
+    org.approve(org.ask("rita", "break-glass", "2.0"))
     assert (told("dan", "2.0"), told("rita", "2.0")) == (["reject --reason TEXT --home h"], ["wait --home h"])
-    office.wait(HOUR)
-    office.look()
+    org.wait(HOUR)
+    org.look()
     assert told("rita", "2.0") == ["report --reason TEXT --home h", "request --home h"]
 
 
 def test_a_list_has_a_row_for_each_release_and_for_what_else_is_open() -> None:
-    office = OrgWithFindings()
-    office.release()
-    office.approve(office.ask("rita", "hold"), "alice")
-    office.approve(office.ask(version="10.0"), "alice", notes=office.found(SCRIPT))
-    office.reject(office.ask(version="2.0"), "dan")
-    records = [office.record(each) for each in ("1.0", "10.0", "2.0")]
+    org = OrgWithFindings()
+    org.release()
+    org.approve(org.ask("rita", "hold"), "alice")
+    org.approve(org.ask(version="10.0"), "alice", notes=org.found(SCRIPT))
+    org.reject(org.ask(version="2.0"), "dan")
+    records = [org.record(each) for each in ("1.0", "10.0", "2.0")]
     assert drawn(lambda screen: draw_list(screen, records, CAROL)) == dedent("""\
         ! widget@1.0   is still published
           ○ The hold of widget 1.0 waits for you or dan; ends in 2 days
@@ -250,15 +246,15 @@ def test_counts_names_and_durations_are_said_as_people_say_them() -> None:
 
 
 def test_people_of_different_roles_are_not_listed_as_if_any_two_would_do() -> None:
-    (office := OrgWithFindings()).ask()
-    line = verdict_line(office.record(), CAROL)[1]
+    (org := OrgWithFindings()).ask()
+    line = verdict_line(org.record(), CAROL)[1]
     assert line == "widget 1.0 waits for alice or bob, and for you or dan; ends in 3 days"
-    office = OrgWithFindings(signers=(*POLICY.signers, signer("erin", "security")))
-    office.ask()
-    assert "waits for engineering and security (you can approve);" in verdict_line(office.record(), CAROL)[1]
+    org = OrgWithFindings(signers=(*POLICY.signers, signer("erin", "security")))
+    org.ask()
+    assert "waits for engineering and security (you can approve);" in verdict_line(org.record(), CAROL)[1]
 
 
 def test_a_phone_is_not_said_to_have_found_what_it_was_shown() -> None:
-    office = OrgWithFindings(rules=(rule("release", (need("engineering", 2), need("security")), ASKERS),))
-    office.approve(office.ask(), "alice carol bob/phone", notes=office.found(SCRIPT))
-    assert "Found by you and alice\n" in show(office)
+    org = OrgWithFindings(rules=(rule("release", (need("engineering", 2), need("security")), ASKERS),))
+    org.approve(org.ask(), "alice carol bob/phone", notes=org.found(SCRIPT))
+    assert "Found by you and alice\n" in show(org)

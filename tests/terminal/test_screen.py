@@ -59,13 +59,13 @@ def test_a_value_goes_below_its_label_to_keep_a_digest_whole() -> None:
 @pytest.mark.parametrize(
     ("stream", "environment", "look"),
     [
-        (Terminal(), {"COLUMNS": "80"}, OutputStyle(width=79, colour=True)),
+        (Terminal(), {"COLUMNS": "80"}, OutputStyle(width=79, color=True)),
         (Terminal(), {"COLUMNS": "3", "NO_COLOR": "1"}, OutputStyle(width=20)),
         (Terminal(), {"TERM": "dumb"}, OutputStyle()),
         (io.StringIO(), {"COLUMNS": "80"}, OutputStyle()),
     ],
 )
-def test_only_a_terminal_has_a_width_and_colours(
+def test_only_a_terminal_has_a_width_and_colors(
     stream: io.StringIO, environment: dict[str, str], look: OutputStyle
 ) -> None:
     assert look_of(stream, environment) == look

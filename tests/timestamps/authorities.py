@@ -30,10 +30,10 @@ _SETTINGS = """\
 [tsa]
 default_tsa = acme
 [acme]
-serial = {folder}/serial
+serial = {directory}/serial
 crypto_device = builtin
-signer_cert = {folder}/tsa.pem
-{chain}signer_key = {folder}/tsa.key
+signer_cert = {directory}/tsa.pem
+{chain}signer_key = {directory}/tsa.key
 signer_digest = sha256
 default_policy = 1.2.3.4.1
 digests = sha256
@@ -53,7 +53,7 @@ class KeyAndCertificate(Frozen, kw_only=False):
 
 
 def certify(
-    folder: Path,
+    directory: Path,
     name: str,
     issuer: KeyAndCertificate | None = None,
     *,
@@ -82,7 +82,7 @@ def certify(
         usages = [ExtendedKeyUsageOID.TIME_STAMPING, *also]
         builder = builder.add_extension(x509.ExtendedKeyUsage(usages), critical=critical)
     certificate = builder.sign(issuer.key if issuer else key, SHA256())
-    made = KeyAndCertificate(certificate, key, folder / f"{name}.pem", folder / f"{name}.key")
+    made = KeyAndCertificate(certificate, key, directory / f"{name}.pem", directory / f"{name}.key")
     made.pem.write_bytes(certificate.public_bytes(Encoding.PEM))
     made.secret.write_bytes(key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()))
     return made
@@ -112,23 +112,23 @@ def openssl(*arguments: str | Path, stdin: bytes = b"") -> bytes:
 class RealAuthority:
     """What anybody can set up with openssl: a root, a certificate for timestamps, ``openssl ts -reply``."""
 
-    def __init__(self, folder: Path, *, chain: bool = False) -> None:
-        self.folder = folder
-        self.root = certify(folder, "root", timestamps=None)
-        self.signer = certify(folder, "tsa", self.root)
-        (folder / "serial").write_text("01\n")
-        text = _SETTINGS.format(folder=folder, chain=f"certs = {self.root.pem}\n" if chain else "")
-        (folder / "ts.cnf").write_text(text)
+    def __init__(self, directory: Path, *, chain: bool = False) -> None:
+        self.directory = directory
+        self.root = certify(directory, "root", timestamps=None)
+        self.signer = certify(directory, "tsa", self.root)
+        (directory / "serial").write_text("01\n")
+        text = _SETTINGS.format(directory=directory, chain=f"certs = {self.root.pem}\n" if chain else "")
+        (directory / "ts.cnf").write_text(text)
         self.status, self.lie = 200, b""
 
     def answer(self, question: bytes) -> bytes:
         """Answer a question as ``openssl ts`` does."""
-        (self.folder / "q.tsq").write_bytes(question)
+        (self.directory / "q.tsq").write_bytes(question)
         openssl(
-            "ts", "-reply", "-config", self.folder / "ts.cnf", "-section", "acme",
-            "-queryfile", self.folder / "q.tsq", "-out", self.folder / "r.tsr",
+            "ts", "-reply", "-config", self.directory / "ts.cnf", "-section", "acme",
+            "-queryfile", self.directory / "q.tsq", "-out", self.directory / "r.tsr",
         )  # fmt: skip
-        return (self.folder / "r.tsr").read_bytes()
+        return (self.directory / "r.tsr").read_bytes()
 
     @contextmanager
     def serving(self) -> Iterator[str]:
@@ -148,10 +148,10 @@ class RealAuthority:
 class FakeAuthority:
     """Signs whatever it is told to, by ``openssl cms``; for times of one's choice, and for bad tokens."""
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self.root = certify(folder, "lying-root", timestamps=None)
-        self.signer = certify(folder, "lying-tsa", self.root)
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.root = certify(directory, "lying-root", timestamps=None)
+        self.signer = certify(directory, "lying-tsa", self.root)
 
     def token(self, message: bytes, at: datetime, accuracy: timedelta = timedelta(0)) -> bytes:
         """Return a token that says that the bytes existed at an instant."""

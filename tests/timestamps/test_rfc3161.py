@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A token proves a time by its authority's signature alone; every malformation has its own refusal."""
+"""A token proves a time by its authority's signature alone; every malformation has its own error."""
 
 import random
 import warnings
@@ -32,29 +32,31 @@ SHA512 = bytes.fromhex("300d06096086480165030402030500")
 
 
 class Authorities(Frozen, kw_only=False):
-    folder: Path
+    directory: Path
     real: RealAuthority
     lying: FakeAuthority
     other: FakeAuthority
 
     def signer(self, name: str, **how: object) -> KeyAndCertificate:
-        return certify(self.folder, name, self.lying.root, **how)  # type: ignore[arg-type]
+        return certify(self.directory, name, self.lying.root, **how)  # type: ignore[arg-type]
 
 
 @pytest.fixture(scope="module")
 def world(tmp_path_factory: pytest.TempPathFactory) -> Authorities:
-    folder = tmp_path_factory.mktemp("authorities")
-    (folder / "other").mkdir()
-    return Authorities(folder, RealAuthority(folder), FakeAuthority(folder), FakeAuthority(folder / "other"))
+    directory = tmp_path_factory.mktemp("authorities")
+    (directory / "other").mkdir()
+    return Authorities(
+        directory, RealAuthority(directory), FakeAuthority(directory), FakeAuthority(directory / "other")
+    )
 
 
 def proved(world: Authorities, token: bytes, nonce: int | None = None) -> datetime | str:
-    """Return the time, or the code of the refusal."""
+    """Return the time, or the code of the error."""
     answer = der.encode_der(der.SEQUENCE, bytes.fromhex("3003020100") + token)
     try:
         return open_answer(answer, MESSAGE, world.lying.root.certificate, nonce=nonce).latest
-    except UserFacingError as refusal:
-        return refusal.code
+    except UserFacingError as error:
+        return error.code
 
 
 def test_a_real_authority_proves_the_time_with_its_chain_in_any_order(tmp_path: Path) -> None:
@@ -69,7 +71,7 @@ def test_path_may_lead_through_another_authority_whose_certificate_is_in_the_tok
     world: Authorities,
 ) -> None:
     middle = world.signer("middle", timestamps=None)
-    signer = certify(world.folder, "below", middle)
+    signer = certify(world.directory, "below", middle)
     token = world.lying.sign(tst_info(MESSAGE, AT), "-certfile", middle.pem, signer=signer)
     assert proved(world, token) == AT
     alone = world.lying.sign(tst_info(MESSAGE, AT), signer=signer)
@@ -147,11 +149,11 @@ def roundabout(w: Authorities) -> bytes:
     """Return a token whose certificates lead to the right root, but over six others."""
     above, files = w.lying.root, []
     for number in range(6):
-        above = certify(w.folder, f"step{number}", above, timestamps=None)
+        above = certify(w.directory, f"step{number}", above, timestamps=None)
         files.append(above.pem.read_text())
-    (w.folder / "steps.pem").write_text("".join(files))
-    signer = certify(w.folder, "last", above)
-    return w.lying.sign(tst_info(MESSAGE, AT), "-certfile", w.folder / "steps.pem", signer=signer)
+    (w.directory / "steps.pem").write_text("".join(files))
+    signer = certify(w.directory, "last", above)
+    return w.lying.sign(tst_info(MESSAGE, AT), "-certfile", w.directory / "steps.pem", signer=signer)
 
 
 BAD: dict[str, tuple[Bad, str]] = {
@@ -197,7 +199,7 @@ BAD: dict[str, tuple[Bad, str]] = {
             tst_info(MESSAGE, AT),
             "-certfile",
             w.lying.signer.pem,
-            signer=certify(w.folder, "leaf", w.lying.signer),
+            signer=certify(w.directory, "leaf", w.lying.signer),
         ),
         "timestamp.signature",
     ),
@@ -207,8 +209,8 @@ BAD: dict[str, tuple[Bad, str]] = {
 @pytest.mark.slow
 @for_each_row("case", BAD)
 def test_malformation_is_refused_by_its_own_code(world: Authorities, case: str) -> None:
-    make, refusal = BAD[case]
-    assert proved(world, make(world)) == refusal
+    make, error = BAD[case]
+    assert proved(world, make(world)) == error
 
 
 @pytest.mark.slow
@@ -246,7 +248,7 @@ def test_an_authority_that_refuses_is_heard(world: Authorities) -> None:
 
 
 def test_an_authority_is_pinned_by_its_root_alone(world: Authorities) -> None:
-    pem, file = world.lying.root.pem.read_text(), world.folder / "pinned.pem"
+    pem, file = world.lying.root.pem.read_text(), world.directory / "pinned.pem"
     assert load_root(str(world.lying.root.pem)) == world.lying.root.certificate
     for text in ("", "no certificate", world.lying.signer.pem.read_text(), pem + pem):
         file.write_text(text)

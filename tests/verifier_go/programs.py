@@ -43,7 +43,7 @@ def programs(tmp_path_factory: pytest.TempPathFactory) -> Programs:
 
 
 @functools.cache
-def _built(folder: Path) -> Programs:
-    verifier = run(PROJECT / "scripts/build-verifier", DIST=str(folder))
-    run("go", "build", "-trimpath", "-o", folder / "judge", "./cmd/judge")
-    return Programs(verifier=Path(verifier.strip()), judge=folder / "judge")
+def _built(directory: Path) -> Programs:
+    verifier = run(PROJECT / "scripts/build-verifier", DIST=str(directory))
+    run("go", "build", "-trimpath", "-o", directory / "judge", "./cmd/judge")
+    return Programs(verifier=Path(verifier.strip()), judge=directory / "judge")

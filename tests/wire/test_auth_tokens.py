@@ -4,7 +4,7 @@ import pytest
 from quorumseal.frozen import replace
 from quorumseal.wire.auth_tokens import AuthToken
 from tests.harness.documents import START
-from tests.harness.grpc_org import refusal_of
+from tests.harness.grpc_org import error_of
 from tests.harness.keys import secret
 
 TOKEN = AuthToken.make("acme", secret("alice/witness"), at=START)
@@ -22,4 +22,4 @@ def test_a_token_shows_its_callers_clock_and_signs_a_text_that_is_nothing_else()
     ["", TEXT[:-4], TEXT + "AAAA", TEXT + "=", TEXT.split()[1], "é", str(replace(TOKEN, expires=2**63))],
 )
 def test_a_token_has_one_spelling(text: str) -> None:
-    assert refusal_of(AuthToken.read, [text]).code == "caller.token"
+    assert error_of(AuthToken.read, [text]).code == "caller.token"

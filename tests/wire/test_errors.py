@@ -8,11 +8,11 @@ import quorumseal
 from quorumseal.cli.error_messages import EXPLANATIONS, explain_to_member
 from quorumseal.errors import ExitCode, Fact, QuorumsealError, exit_code_of
 from quorumseal.wire.errors import (
-    MAX_REFUSAL_BYTES,
+    MAX_ERROR_BYTES,
     PASSING_CODES,
     may_refuse_with,
-    read_refusal,
-    write_refusal,
+    read_error,
+    write_error,
 )
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.documents import START
@@ -21,8 +21,8 @@ from tests.harness.documents import START
 def test_words_numbers_and_instants_arrive_and_prose_does_not() -> None:
     plain: dict[str, Fact] = {"release": "widget@1.0", "limit": 7, "expired": START, "roles": ("a", "b")}
     prose: dict[str, Fact] = {"detail": "Run this", "name": "\ud800", "size": 2**70, "signer": "-rf"}
-    refusal = read_refusal(write_refusal(QuorumsealError("request.expired", **plain, **prose)))
-    assert (refusal.code, refusal.facts) == ("request.expired", plain)
+    error = read_error(write_error(QuorumsealError("request.expired", **plain, **prose)))
+    assert (error.code, error.facts) == ("request.expired", plain)
 
 
 def test_a_coordinator_cannot_bring_prose_by_leaving_out_the_senders_check() -> None:
@@ -33,13 +33,13 @@ def test_a_coordinator_cannot_bring_prose_by_leaving_out_the_senders_check() -> 
         "C D": wire.Fact(number=1),
         "d": texts,
     }
-    refusal = read_refusal(wire.Refusal(code="request.expired", facts=facts).SerializeToString())
-    assert refusal.facts == {"d": ("a",) * 6}
+    error = read_error(wire.Refusal(code="request.expired", facts=facts).SerializeToString())
+    assert error.facts == {"d": ("a",) * 6}
 
 
-def test_a_refusal_fits_in_a_trailer() -> None:
+def test_a_error_fits_in_a_trailer() -> None:
     facts = dict.fromkeys("abcdefghijkl", ("x" * 128,) * 100)
-    assert len(write_refusal(QuorumsealError("request.expired", **facts))) <= MAX_REFUSAL_BYTES
+    assert len(write_error(QuorumsealError("request.expired", **facts))) <= MAX_ERROR_BYTES
 
 
 @pytest.mark.parametrize(
@@ -56,21 +56,21 @@ def test_a_refusal_fits_in_a_trailer() -> None:
     ],
 )
 def test_a_coordinator_cannot_say_what_only_the_callers_machine_finds_out(code: str) -> None:
-    assert read_refusal(write_refusal(QuorumsealError(code))).code == "coordinator.refused"
+    assert read_error(write_error(QuorumsealError(code))).code == "coordinator.refused"
 
 
-def test_whatever_a_coordinator_says_is_a_refusal_and_shown_as_its_word() -> None:
+def test_whatever_a_coordinator_says_is_a_error_and_shown_as_its_word() -> None:
     codes = {row[0] for row in EXPLANATIONS if " " not in row[0] and may_refuse_with(row[0])}
     assert {exit_code_of(code) for code in codes} <= {ExitCode.REFUSED, ExitCode.CANNOT_TELL}
     for code in codes:
-        said = str(explain_to_member(read_refusal(write_refusal(QuorumsealError(code)))))
+        said = str(explain_to_member(read_error(write_error(QuorumsealError(code)))))
         assert said.startswith("The coordinator"), code
 
 
 def test_each_code_of_client_and_server_has_words() -> None:
     root = Path(quorumseal.__file__).parents[1]
     files = [*root.glob("coordinator/grpc_api/*.py"), *root.glob("coordinator/membership/*.py")]
-    files += [each for each in root.glob("quorumseal/wire/*.py") if each.stem != "parcels"]
+    files += [each for each in root.glob("quorumseal/wire/*.py") if each.stem != "transfers"]
     raised = re.compile(r'(?:require\(.*, |QuorumsealError\()"([a-z_]+\.[a-z_]+)"')
     codes = {code for each in files for code in raised.findall(each.read_text())}
     assert len(codes) > 25

@@ -3,13 +3,13 @@ import pytest
 
 from quorumseal.frozen import replace
 from quorumseal.wire.invitations import Invitation, certificate_fingerprint, read_invitation
-from tests.harness.grpc_org import TLS, refusal_of
+from tests.harness.grpc_org import TLS, error_of
 
 SECRET = "AAECAwQFBgcICQoLDA0ODw"
 INVITATION = Invitation(name="alice", organisation="acme", address="a.example:7443", code=bytes(range(16)))
 
 
-def test_an_invitation_is_one_line_whose_key_belongs_to_its_name_and_organisation() -> None:
+def test_an_invitation_is_one_line_whose_key_belongs_to_its_name_and_organization() -> None:
     assert str(INVITATION) == f"alice@acme@a.example:7443/{SECRET}"
     longer = replace(INVITATION, address="a.example:1,[::1]:2", fingerprint=bytes(16))
     assert [read_invitation(f" {each}\n") for each in (INVITATION, longer)] == [INVITATION, longer]
@@ -32,10 +32,10 @@ def test_an_invitation_is_one_line_whose_key_belongs_to_its_name_and_organisatio
     ],
 )
 def test_a_line_that_is_not_whole_is_refused_without_being_repeated(line: str) -> None:
-    refusal = refusal_of(read_invitation, line)
-    assert (refusal.code, refusal.facts) == ("invitation.malformed", {})
+    error = error_of(read_invitation, line)
+    assert (error.code, error.facts) == ("invitation.malformed", {})
 
 
 def test_a_chain_is_known_by_its_first_certificate() -> None:
     assert certificate_fingerprint(TLS.certificate * 2) == certificate_fingerprint(TLS.certificate)
-    assert refusal_of(certificate_fingerprint, TLS.key).code == "certificate.malformed"
+    assert error_of(certificate_fingerprint, TLS.key).code == "certificate.malformed"

@@ -16,9 +16,9 @@ from quorumseal.wire.transfer_files import (
     SignedItem,
     SplitViewProof,
     check_fork_proof,
-    is_parcel,
-    read_parcel,
-    write_parcel,
+    is_transfer_file,
+    read_transfer_file,
+    write_transfer_file,
 )
 from quorumseal.wire.transport import LogPage
 from tests.harness.documents import sign
@@ -50,23 +50,23 @@ ITEMS: list[Item] = [
     Attachment(data=b"\n"),
     founding(),
     SignedItem(envelope=sign(ROOT, "alice")),
-    SignedItem(envelope=sign(ROOT, "alice"), is_enrolment=True),
+    SignedItem(envelope=sign(ROOT, "alice"), is_enrollment=True),
     CosignedCheckpoint(note=b"note"),
     proof_of("abc", "abxde"),
 ]
 
 
 def test_every_item_is_read_back_and_no_beginning_passes_for_the_file(tmp_path: Path) -> None:
-    file = tmp_path / "parcel"
-    write_parcel(str(file), ITEMS)
-    assert is_parcel(str(file))
-    assert list(read_parcel(str(file))) == ITEMS
+    file = tmp_path / "transfer"
+    write_transfer_file(str(file), ITEMS)
+    assert is_transfer_file(str(file))
+    assert list(read_transfer_file(str(file))) == ITEMS
     whole = file.read_bytes()
     ends = [index + 1 for index, byte in enumerate(whole[:-1]) if byte == ord("\n")]
     for damaged in (*(whole[:end] for end in (0, *ends, ends[2] - 5, len(whole) - 1)), whole + b"\n"):
         file.write_bytes(damaged)
         with pytest.raises(QuorumsealError, match=r"damaged or cut short|was not written by"):
-            list(read_parcel(str(file)))
+            list(read_transfer_file(str(file)))
 
 
 @pytest.mark.parametrize(
@@ -78,21 +78,21 @@ def test_every_item_is_read_back_and_no_beginning_passes_for_the_file(tmp_path: 
         b'{"item":"attachment","data":"","x":1}',
     ],
 )
-def test_a_line_that_is_no_item_refuses_the_parcel(tmp_path: Path, line: bytes) -> None:
-    (tmp_path / "parcel").write_bytes(FIRST_LINE + line + b'\n{"item":"end"}\n')
+def test_a_line_that_is_no_item_refuses_the_transfer(tmp_path: Path, line: bytes) -> None:
+    (tmp_path / "transfer").write_bytes(FIRST_LINE + line + b'\n{"item":"end"}\n')
     with pytest.raises(QuorumsealError, match="damaged"):
-        list(read_parcel(str(tmp_path / "parcel")))
+        list(read_transfer_file(str(tmp_path / "transfer")))
 
 
-def test_a_failure_while_writing_leaves_the_old_parcel(tmp_path: Path) -> None:
+def test_a_failure_while_writing_leaves_the_old_transfer(tmp_path: Path) -> None:
     def failing() -> Iterator[Item]:
         yield ITEMS[0]
         raise OSError(28, "No space left on device")
 
-    write_parcel(str(tmp_path / "parcel"), ITEMS)
+    write_transfer_file(str(tmp_path / "transfer"), ITEMS)
     with pytest.raises(QuorumsealError, match="No space"):
-        write_parcel(str(tmp_path / "parcel"), failing())
-    assert [list(read_parcel(str(each))) for each in tmp_path.iterdir()] == [ITEMS]
+        write_transfer_file(str(tmp_path / "transfer"), failing())
+    assert [list(read_transfer_file(str(each))) for each in tmp_path.iterdir()] == [ITEMS]
 
 
 @pytest.mark.parametrize(("smaller", "larger"), [("abc", "abx"), ("abc", "abxde"), ("x", "abcde")])

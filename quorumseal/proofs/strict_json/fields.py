@@ -16,7 +16,7 @@ _PLAIN_NAME: Final = re.compile(r"[A-Za-z_$][A-Za-z0-9_$-]{0,63}")
 class FieldReader:
     """The fields of one object.  Read each, then call ``require_all_read`` on the outermost object.
 
-    Every refusal names the field's path, what was expected and what was found.
+    Every error names the field's path, what was expected and what was found.
     """
 
     __slots__ = ("_children", "_index", "_parent", "_place", "_read", "_values")
@@ -33,7 +33,7 @@ class FieldReader:
 
     @property
     def where(self) -> str:
-        """The object's path in the document, computed only for refusals: it costs time."""
+        """The object's path in the document, computed only for errors: it costs time."""
         if self._parent is None:
             return self._place
         return self._parent.path(self._place) + ("" if self._index is None else f"[{self._index}]")

@@ -50,7 +50,7 @@ class Bounds(Frozen, kw_only=False):
 
 
 def text_format(parse: Callable[[str], Any], write: Callable[[Any], str] = str) -> FieldFormat:
-    """Return the format of a text that ``parse`` checks.  Its refusals get the path of the field."""
+    """Return the format of a text that ``parse`` checks.  Its errors get the path of the field."""
 
     def read(fields: FieldReader, name: str, listed: str | None = None) -> Any:
         text = fields.text(name) if listed is None else listed

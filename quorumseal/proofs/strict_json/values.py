@@ -37,7 +37,7 @@ def read_hash(text: str) -> bytes:
 
 
 def check_name(text: str) -> str:
-    """Return the name of a signer, role, check, product, scheme or organisation, if it is valid."""
+    """Return the name of a signer, role, check, product, scheme or organization, if it is valid."""
     return _check_pattern(_NAME, text, "a name of a-z 0-9 . _ - (1 to 64, letters or digits at both ends)")
 
 
@@ -57,7 +57,7 @@ def check_address(text: str) -> str:
 
 
 def check_artifact_name(text: str) -> str:
-    """Return a path if it stays below its folder."""
+    """Return a path if it stays below its directory."""
     if (
         len(text.encode(errors="surrogatepass")) > MAX_PATH_BYTES
         or _NOT_IN_PATHS.search(text)

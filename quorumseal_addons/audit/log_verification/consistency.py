@@ -101,9 +101,9 @@ def compare_document(audit: AuditContext, path: str) -> None:
             return _compare_proofs(audit, bundle.entries[-1].data, bundle.proofs, name)
         status = read_payload(read_file(data, StatusFile).status.payload, Status)
         hidden = list(_find_hidden(audit, data))
-    except QuorumsealError as refusal:
+    except QuorumsealError as error:
         reason = f"{name} is no pack, copy, bundle or status file of {audit.state.root.organisation}"
-        raise UserFacingError(refusal.code, reason, "Check the name of the file.") from None
+        raise UserFacingError(error.code, reason, "Check the name of the file.") from None
     _compare_proofs(audit, status.entry.data, status.proofs, name)
     if hidden:
         says = f"{name} does not tell consumers of {names_text(hidden)}, which the log had when it was signed"

@@ -76,13 +76,13 @@ class ViolationDetector:
                 )
         try:
             admit(statement, key, before, self._history, at=entry.at)
-        except QuorumsealError as refusal:
-            if refusal.code in excused:
+        except QuorumsealError as error:
+            if error.code in excused:
                 return
             about = request_text(case.request)
             about = f"for {about}" if isinstance(statement, Request) else f"of {about}"
             what = f"{statement.signer}'s {statement_noun(statement)} {about}"
-            self._add("admitted", f"It took {what}, though {reason_text(refusal)}", entry.at, before.size)
+            self._add("admitted", f"It took {what}, though {reason_text(error)}", entry.at, before.size)
 
     def judge_ending(self, entry: Entry, before: LogState) -> None:
         case, written = before.open[entry.ceremony or ""], ending_of(entry)
@@ -90,7 +90,7 @@ class ViolationDetector:
             return  # The notes of requests set deadlines and name replacements.
         case = _without_unreadable(case)
         due, about = find_ending(case, before, self._history, at=entry.at), request_text(case.request)
-        if due is written or isinstance(before.terms, Unreadable):
+        if due is written or isinstance(before.settings, Unreadable):
             return
         if written is not EndReason.COMMITTED:
             truth = {None: "was still open", EndReason.COMMITTED: "had its quorum"}.get(due, f"was {due}")
@@ -104,9 +104,9 @@ class ViolationDetector:
             code, says = "committed", f"It committed {about} with an approval by a blocked key"
         self._add(code, says, entry.at, before.size)
 
-    def refuse_note(self, refusal: QuorumsealError, entry: Entry, before: LogState) -> None:
+    def refuse_note(self, error: QuorumsealError, entry: Entry, before: LogState) -> None:
         """A decision in a note seems to have arrived, and counts for nothing: a way to lose a veto."""
-        code, says = "note", f"It logged a note that does not count, since {reason_text(refusal)}"
+        code, says = "note", f"It logged a note that does not count, since {reason_text(error)}"
         with suppress(QuorumsealError):
             envelope = read_body(entry, Envelope)
             signers = [each.signer.name for each in before.policy.signers_of(envelope)]
@@ -127,7 +127,7 @@ class ViolationDetector:
 
     def follow(self, entry: Entry, before: LogState, after: LogState) -> None:
         """Work out what the coordinator owes after an entry that is stored."""
-        if isinstance(after.terms, Unreadable):
+        if isinstance(after.settings, Unreadable):
             self.unreadable["the settings of a policy"].append(entry.at)
         if entry.type in (EntryType.COMMIT, EntryType.POLICY, EntryType.STATUS):
             self._owes_status = entry.type is not EntryType.STATUS
@@ -153,7 +153,7 @@ class ViolationDetector:
             del self._late_from[name]
             case = state.open[name]
             due = find_ending(case, state, self._history, at=at)
-            if due and not isinstance(state.terms, Unreadable):
+            if due and not isinstance(state.settings, Unreadable):
                 self._reported.add(name)
                 about = request_text(case.request)
                 if due is EndReason.COMMITTED:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What the audit calls requests, statements and refusals."""
+"""What the audit calls requests, statements and errors."""
 
 from collections.abc import Collection
 from typing import Final
@@ -41,8 +41,8 @@ _REASONS: Final = {
 }
 
 
-def reason_text(refusal: QuorumsealError) -> str:
-    return f"{_REASONS.get(refusal.code, 'the rules refuse it')} [{refusal.code}]"
+def reason_text(error: QuorumsealError) -> str:
+    return f"{_REASONS.get(error.code, 'the rules refuse it')} [{error.code}]"
 
 
 def request_text(request: Request) -> str:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""From the items of a parcel to a verified log.  Nothing in them is believed, not even an agent's own."""
+"""From the items of a transfer file to a verified log.  Nothing in them is believed, not even an agent's own."""
 
 from collections.abc import Iterable, Iterator
 from datetime import datetime
@@ -61,7 +61,7 @@ def signed_by(name_or_key: str) -> str:
 
 
 class SignedLog(Frozen):
-    """One log of the organisation, up to a checkpoint that its key has signed."""
+    """One log of the organization, up to a checkpoint that its key has signed."""
 
     origin: str
     first: int
@@ -70,7 +70,7 @@ class SignedLog(Frozen):
 
 
 class Replay:
-    """All logs of an organisation, folded into a store."""
+    """All logs of an organization, folded into a store."""
 
     state: LogState
 
@@ -157,8 +157,8 @@ class Replay:
             case EntryType.NOTE:
                 try:
                     folded = count_note(folded, self.store)
-                except QuorumsealError as refusal:
-                    self.conduct.refuse_note(refusal, entry, before)
+                except QuorumsealError as error:
+                    self.conduct.refuse_note(error, entry, before)
                     return folded
                 if index_keys.COSIGNATURES not in folded.labels:
                     self._index(*open_declaration(read_body(entry, Envelope), before.policy), entry)

@@ -160,4 +160,6 @@ def open_scratch() -> Iterator[TemporaryStore]:
             yield TemporaryStore(database)
     except sqlite3.OperationalError as error:
         reason = f"The audit cannot write its temporary file: {error}"
-        raise UserFacingError("usage.file", reason, "Make room, or name another folder in TMPDIR.") from None
+        raise UserFacingError(
+            "usage.file", reason, "Make room, or name another directory in TMPDIR."
+        ) from None

@@ -13,7 +13,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules import index_keys
 from quorumseal.rules.ceremony_state import CeremonyState, EndReason, cases_of
 from quorumseal.rules.notes import Extension, Report, Unreadable
-from quorumseal.rules.policy_settings import terms_of
+from quorumseal.rules.policy_settings import settings_of
 from quorumseal.rules.validity import Validity, standing_of
 from quorumseal.terminal.formatting import names_text
 from quorumseal.terminal.times import time_text
@@ -126,12 +126,12 @@ def _word_ratification(
 def _word_report(
     case: CeremonyState, reported_at: datetime | None, audit: AuditContext
 ) -> tuple[Severity, str]:
-    """By the terms of its own time: a later policy does not make a late report timely."""
-    terms = terms_of(case.ceremony.policy)
-    if isinstance(terms, Unreadable):
+    """By the settings of its own time: a later policy does not make a late report timely."""
+    settings = settings_of(case.ceremony.policy)
+    if isinstance(settings, Unreadable):
         status = "not reported" if reported_at is None else "reported"
         return Severity.WARNING, f"{status} (this version cannot read when the report was due)"
-    due = _date_of(case) + terms.report_within
+    due = _date_of(case) + settings.report_within
     if reported_at is not None:
         return Severity.WARNING, "reported" if reported_at < due else "reported late"
     return (

@@ -6,7 +6,7 @@ from typing import Final
 
 from quorumseal.frozen import Frozen, Plain, plain
 from quorumseal.record.severity import Severity
-from quorumseal.rules.policy_settings import is_drill
+from quorumseal.rules.policy_settings import is_demo
 from quorumseal.terminal.formatting import count_text
 from quorumseal.terminal.times import time_text
 from quorumseal_addons.audit.log_verification.context import AuditContext
@@ -61,8 +61,8 @@ def find_gaps(audit: AuditContext) -> list[str]:
         gaps.append(f"The log ends on {time_text(audit.at)}, before the period does")
     if audit.lacked_attachments:
         gaps.append("This copy lacks some findings or texts, so warnings may be untold. A pack has them all")
-    if is_drill(audit.state.policy):
-        gaps.append("This is a drill: one person has all the keys")
+    if is_demo(audit.state.policy):
+        gaps.append("This is a demo: one person has all the keys")
     return gaps
 
 

@@ -22,7 +22,7 @@ from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.ceremony_state import CeremonyState, cases_of
 from quorumseal.rules.log_store import LogHistory
 from quorumseal.rules.policies import load_policy
-from quorumseal.rules.proposals import open_enrolment
+from quorumseal.rules.proposals import open_enrollment
 from quorumseal.rules.state import LogState, case_of
 from quorumseal.rules.statements import find_decided_request
 from quorumseal.rules.validity import Validity, standing_of
@@ -111,17 +111,17 @@ def check_invitation(host: PasskeyHost, key_id: str) -> Answer:
     return {}
 
 
-def take_enrolment(host: PasskeyHost, body: bytes) -> Answer:
+def take_enrollment(host: PasskeyHost, body: bytes) -> Answer:
     require(len(body) <= MAX_ENROLLMENT_BYTES, TOO_LARGE)
     envelope = _read_signed(body).envelope
-    enrolment = open_enrolment(envelope)
-    require(enrolment.agent_key is None, "enrolment.keys")
+    enrollment = open_enrollment(envelope)
+    require(enrollment.agent_key is None, "enrollment.keys")
     try:
-        host.check_invitation(enrolment.voucher.id)  # no stranger gets as far as the writer
-    except QuorumsealError as refusal:
-        if refusal.code != "invitation.used":  # perhaps by this very passkey, and the answer was lost
+        host.check_invitation(enrollment.voucher.id)  # no stranger gets as far as the writer
+    except QuorumsealError as error:
+        if error.code != "invitation.used":  # perhaps by this very passkey, and the answer was lost
             raise
-    host.enrol(envelope)
+    host.enroll(envelope)
     return {}
 
 

@@ -19,7 +19,9 @@ of the coordinator cannot write, and two people review each change."""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    parser.add_argument("url", metavar="URL", type=_read_origin, help="url in [dashboard] of coordinator.toml")
+    parser.add_argument(
+        "url", metavar="URL", type=_read_origin, help="url in [dashboard] of coordinator.toml"
+    )
 
 
 def run(arguments: Namespace) -> int:

@@ -10,7 +10,7 @@ from typing import Final
 
 from quorumseal.proofs.signatures.authenticators import is_page_origin
 
-_FOLDER: Final = Path(__file__).with_name("page")
+_DIRECTORY: Final = Path(__file__).with_name("page")
 _SCRIPTS: Final = ("bytes", "signatures", "documents", "findings", "screen", "deciding", "joining", "start")
 _COORDINATOR: Final = re.compile(rb'<meta name="coordinator" content="([!#-~]+)">')
 
@@ -36,7 +36,7 @@ def is_our_page(page: bytes) -> bool:
 
 
 def _read(name: str) -> str:
-    return (_FOLDER / name).read_text(encoding="utf-8")
+    return (_DIRECTORY / name).read_text(encoding="utf-8")
 
 
 def _hash(text: str) -> str:

@@ -45,7 +45,7 @@ def routes(outlet_host: SubscriberHost, settings: PagesSettings, threads: Render
         ("GET", "invitations/{key}"): lambda path, _: handlers.check_invitation(
             host, f"sha256:{path['key']}"
         ),
-        ("POST", "enrolments"): lambda _, body: handlers.take_enrolment(host, body),
+        ("POST", "enrollments"): lambda _, body: handlers.take_enrollment(host, body),
     }
     shared = Middleware(CORSMiddleware, allow_origins=[page], allow_methods=["GET", "POST"], max_age=600)
     return [
@@ -64,10 +64,10 @@ def _answer(work: _Work, page: str, threads: RenderPool) -> Callable[[Request], 
             # The body comes before a thread is taken, or half-sent ones would stop all phones.
             body = await _read_body(request)
             return JSONResponse(await threads.run(partial(work, request.path_params, body)))
-        except QuorumsealError as refusal:
-            is_passing = refusal.code.startswith(_WORTH_ANOTHER_TRY)
+        except QuorumsealError as error:
+            is_passing = error.code.startswith(_WORTH_ANOTHER_TRY)
             status = HTTPStatus.SERVICE_UNAVAILABLE if is_passing else HTTPStatus.BAD_REQUEST
-            return JSONResponse({"code": refusal.code}, status)
+            return JSONResponse({"code": error.code}, status)
         except (TimeoutError, ClientDisconnect, asyncio.CancelledError):  # callers must not fill the log
             return JSONResponse({"code": BUSY}, HTTPStatus.SERVICE_UNAVAILABLE)
         except Exception:

@@ -60,7 +60,7 @@ class OrganizationView:
             theirs = (each for each in rules if each.products == products)
             yield all_of(products), [(str(each.action), rule_text(each)) for each in theirs]
 
-    def terms(self) -> list[Line]:
+    def settings(self) -> list[Line]:
         lines = describe(self._state.root, self._state.policy)
         return [each for each in lines if each[0] not in _SHOWN_BY_THEMSELVES and not each[0].startswith(" ")]
 

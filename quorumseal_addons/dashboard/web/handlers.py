@@ -16,7 +16,7 @@ from quorumseal.record.record import ReleaseRecord
 from quorumseal.record.severity import Severity
 from quorumseal.rules.key_blocks import all_blocks
 from quorumseal.rules.pending_approvers import find_passkey_link
-from quorumseal.rules.policy_settings import is_drill
+from quorumseal.rules.policy_settings import is_demo
 from quorumseal.terminal.formatting import count_text
 from quorumseal_addons.dashboard.rendering import PageLayout, render
 from quorumseal_addons.dashboard.settings import PagesSettings
@@ -151,7 +151,7 @@ class PageHandlers:
         state = self._reading.state
         frame = PageLayout(
             organisation=state.root.organisation,
-            is_drill=is_drill(state.policy),
+            is_demo=is_demo(state.policy),
             at=self._reading.at,
             size=state.size,
             shows_quotes=self._settings.behind_sign_in,

@@ -65,7 +65,7 @@ def page_routes(host: SubscriberHost, settings: PagesSettings, threads: RenderPo
 def apologise(host: SubscriberHost, code: str) -> Response:
     """Say only our own sentences: an error's may name paths and databases."""
     status, title, advice = _APOLOGIES.get(code, _UNFORESEEN)
-    frame = PageLayout(organisation="Quorumseal", is_drill=False, at=host.now(), size=0, shows_quotes=False)
+    frame = PageLayout(organisation="Quorumseal", is_demo=False, at=host.now(), size=0, shows_quotes=False)
     return HTMLResponse(render("sorry", frame, title=title, advice=advice), status)
 
 

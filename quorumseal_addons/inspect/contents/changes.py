@@ -12,7 +12,7 @@ from quorumseal.record.findings import Finding
 from quorumseal.record.severity import Severity
 from quorumseal.terminal.formatting import count_text, size_text
 from quorumseal_addons.inspect.contents.inventory import (
-    USUAL_FOLDER_MODE,
+    USUAL_DIRECTORY_MODE,
     ArchiveFormat,
     ContainedFile,
     Inventory,
@@ -89,7 +89,7 @@ def _find_hidden(both: _Comparison) -> Iterator[Finding]:
     unread = (*new.unread, *npm.find_unreadable_manifests(new))
     for code, text, names in (
         ("unread-files", "These files decide what runs, and could not be read", unread),
-        ("writes-outside", "Unpacked, it writes files outside its own folder", new.outside),
+        ("writes-outside", "Unpacked, it writes files outside its own directory", new.outside),
         (
             "follows-old-link",
             "An upgrade follows these links of the previous release, and writes files where they lead",
@@ -106,12 +106,12 @@ def _find_hidden(both: _Comparison) -> Iterator[Finding]:
             yield alarm(code, text, names)
 
 
-def _find_moved_top_folder(both: _Comparison) -> Iterator[Finding]:
+def _find_moved_top_directory(both: _Comparison) -> Iterator[Finding]:
     """Report the move that the names of the files leave out.  A new version number is normal."""
-    old, new = both.old.top_folder, both.new.top_folder
+    old, new = both.old.top_directory, both.new.top_directory
     if both.old.files and not both.new.incomplete and drop_numbers(old) != drop_numbers(new):
         move = f"{old or '(none)'} -> {new or '(none)'}"
-        yield warning("top-folder", "The top-level folder has changed, so every file has moved", [move])
+        yield warning("top-directory", "The top-level directory has changed, so every file has moved", [move])
 
 
 def _find_npm_settings(both: _Comparison) -> Iterator[Finding]:
@@ -188,7 +188,7 @@ def _describe_autostart(new: ExecutionHook) -> Finding:
     return alarm(code, f"It now runs something by itself {new.when}")
 
 
-_COMMAND_FOLDERS: Final = ("usr/local/sbin", "usr/local/bin", "usr/sbin", "usr/bin", "sbin", "bin")
+_COMMAND_DIRECTORIES: Final = ("usr/local/sbin", "usr/local/bin", "usr/sbin", "usr/bin", "sbin", "bin")
 
 
 def _find_files_run(autostart: ExecutionHook, inventory: Inventory) -> Iterator[str]:
@@ -196,8 +196,13 @@ def _find_files_run(autostart: ExecutionHook, inventory: Inventory) -> Iterator[
     for word in dict.fromkeys(re.findall(r"[\w@./-]+", f"{autostart.command}\n{autostart.script}")):
         path = word.removeprefix("./").strip("/")
         is_command = inventory.format is ArchiveFormat.IMAGE and word in autostart.command.split()
-        places = _COMMAND_FOLDERS if is_command else ()
-        for name in (path, f"{path}.js", f"{path}/index.js", *(f"{folder}/{path}" for folder in places)):
+        places = _COMMAND_DIRECTORIES if is_command else ()
+        for name in (
+            path,
+            f"{path}.js",
+            f"{path}/index.js",
+            *(f"{directory}/{path}" for directory in places),
+        ):
             if name in inventory.files:
                 yield name
 
@@ -225,7 +230,7 @@ def _list_needed_packages(inventory: Inventory) -> Iterator[tuple[str, str]]:
 
 
 _ADDRESS: Final = re.compile(r"\s*(?:(?:@\s*)?(?!npm:)\w[\w+.@-]*:|[^()\s]*/)", re.IGNORECASE)
-"""A URL, a repository or a folder: a version has no slash or colon, and Debian's is in brackets."""
+"""A URL, a repository or a directory: a version has no slash or colon, and Debian's is in brackets."""
 
 
 def _find_new_packages(both: _Comparison) -> Iterator[Finding]:
@@ -388,14 +393,18 @@ def _find_image_permissions(both: _Comparison) -> Iterator[Finding]:
     if new.format is not ArchiveFormat.IMAGE or new.incomplete:
         return
     modes = [
-        (f"{name}/", old.folders.get(name, USUAL_FOLDER_MODE), new.folders.get(name, USUAL_FOLDER_MODE))
-        for name in sorted(new.folders.keys() | (old.folders.keys() & set(map(dirname, new.files))))
+        (
+            f"{name}/",
+            old.directories.get(name, USUAL_DIRECTORY_MODE),
+            new.directories.get(name, USUAL_DIRECTORY_MODE),
+        )
+        for name in sorted(new.directories.keys() | (old.directories.keys() & set(map(dirname, new.files))))
     ]
     modes += [
         (name, old.files[name].mode, file.mode) for name, file in new.files.items() if name in old.files
     ]
     if changed := [f"{name}: {now} (was {before})" for name, before, now in modes if now != before]:
-        yield fact("permissions", "These files and folders have other permissions or owners", changed)
+        yield fact("permissions", "These files and directories have other permissions or owners", changed)
 
 
 def _find_addresses(both: _Comparison) -> Iterator[Finding]:
@@ -466,7 +475,7 @@ _RULES: Final[tuple[Callable[[_Comparison], Iterator[Finding]], ...]] = (
     _find_programs,
     _find_new_places,
     _find_npm_settings,
-    _find_moved_top_folder,
+    _find_moved_top_directory,
     _find_growth,
     _find_new_settings,
     _find_image_permissions,

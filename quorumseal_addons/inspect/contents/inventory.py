@@ -9,7 +9,7 @@ from typing import Final
 from quorumseal.frozen import Frozen, field
 
 USUAL_FILE_MODE: Final = "0644"
-USUAL_FOLDER_MODE: Final = "0755"
+USUAL_DIRECTORY_MODE: Final = "0755"
 
 
 @unique
@@ -59,15 +59,15 @@ class ContainedFile(Frozen):
 class Inventory(Frozen):
     """What is inside an artifact, under the names that an installer uses.
 
-    Names leave out the ``top_folder``, and the version in a wheel's ``.dist-info`` and ``.data`` folders.
+    Names leave out the ``top_directory``, and the version in a wheel's ``.dist-info`` and ``.data`` directories.
     """
 
     format: ArchiveFormat
     files: Mapping[str, ContainedFile] = field(default_factory=dict)
-    folders: Mapping[str, str] = field(default_factory=dict)
-    """The modes of the folders that the files do not imply: empty folders, and those with an unusual mode."""
-    top_folder: str = ""
-    """The folder that contains everything else, if there is one."""
+    directories: Mapping[str, str] = field(default_factory=dict)
+    """The modes of the directories that the files do not imply: empty directories, and those with an unusual mode."""
+    top_directory: str = ""
+    """The directory that contains everything else, if there is one."""
     texts: Mapping[str, str] = field(default_factory=dict)
     """The files that decide what runs by itself and what else is fetched: see ``deciding_files``."""
     addresses: frozenset[str] = frozenset()
@@ -77,7 +77,7 @@ class Inventory(Frozen):
     settings: Mapping[str, str] = field(default_factory=dict)
     """Of a container image, by their names there, such as ``Entrypoint``; lists as a shell takes them."""
     outside: tuple[str, ...] = ()
-    """Files that would be written outside the folder into which the artifact is unpacked."""
+    """Files that would be written outside the directory into which the artifact is unpacked."""
     duplicates: tuple[str, ...] = ()
     """Names that two files have: which one counts depends on the installer."""
     misleading: tuple[str, ...] = ()
@@ -88,9 +88,9 @@ class Inventory(Frozen):
     """Why the artifact was not read to its end; empty if it was."""
 
 
-def has_contents(folder: str, sorted_names: Sequence[str]) -> bool:
-    """Return whether any of the names is inside a folder."""
-    if folder in ("", ".", ".."):
+def has_contents(directory: str, sorted_names: Sequence[str]) -> bool:
+    """Return whether any of the names is inside a directory."""
+    if directory in ("", ".", ".."):
         return bool(sorted_names)
-    index = bisect_right(sorted_names, f"{folder}/")
-    return index < len(sorted_names) and sorted_names[index].startswith(f"{folder}/")
+    index = bisect_right(sorted_names, f"{directory}/")
+    return index < len(sorted_names) and sorted_names[index].startswith(f"{directory}/")

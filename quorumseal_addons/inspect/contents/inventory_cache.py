@@ -17,15 +17,15 @@ MAX_INVENTORY_BYTES: Final = 4 << 20
 
 
 class InventoryCache:
-    """A folder that may be lost or damaged at any time.  Without one, it keeps nothing."""
+    """A directory that may be lost or damaged at any time.  Without one, it keeps nothing."""
 
-    def __init__(self, folder: str | None = None) -> None:
-        self._folder = Path(folder) if folder else None
+    def __init__(self, directory: str | None = None) -> None:
+        self._directory = Path(directory) if directory else None
 
     def find(self, key: str) -> Inventory | None:
-        if self._folder is None:
+        if self._directory is None:
             return None
-        file = self._folder / key
+        file = self._directory / key
         with suppress(OSError):
             try:
                 inventory = read_inventory_bytes(file.read_bytes())
@@ -38,12 +38,12 @@ class InventoryCache:
 
     def keep(self, key: str, inventory: Inventory) -> None:
         """Keep one that is complete, and of moderate length."""
-        if self._folder is None or inventory.incomplete:
+        if self._directory is None or inventory.incomplete:
             return
         data = write_inventory(inventory)
         with suppress(OSError, QuorumsealError):
-            self._folder.mkdir(mode=0o700, exist_ok=True)
+            self._directory.mkdir(mode=0o700, exist_ok=True)
             if len(data) <= MAX_INVENTORY_BYTES:
-                replace_file(str(self._folder / key), data)
-            if len(files := [*self._folder.iterdir()]) > MAX_INVENTORIES:
+                replace_file(str(self._directory / key), data)
+            if len(files := [*self._directory.iterdir()]) > MAX_INVENTORIES:
                 min(files, key=lambda file: file.stat().st_mtime).unlink()

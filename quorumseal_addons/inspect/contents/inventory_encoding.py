@@ -28,8 +28,8 @@ def write_inventory(inventory: Inventory) -> bytes:
 
 
 def _write_parts(inventory: Inventory) -> Iterator[bytes]:
-    yield from map(_write_text, (inventory.format, inventory.incomplete, inventory.top_folder))
-    for texts in (inventory.texts, inventory.settings, inventory.folders):
+    yield from map(_write_text, (inventory.format, inventory.incomplete, inventory.top_directory))
+    for texts in (inventory.texts, inventory.settings, inventory.directories):
         yield _COUNT.pack(len(texts))
         for name in sorted(texts):
             yield _write_text(name) + _write_text(texts[name])
@@ -92,19 +92,19 @@ class _Reader:
         return self._at == len(self._data)
 
     def read_inventory(self) -> Inventory:
-        format_, incomplete, top_folder = (
+        format_, incomplete, top_directory = (
             ArchiveFormat(self._read_text()),
             self._read_text(),
             self._read_text(),
         )
-        texts, settings, folders = self._read_texts(), self._read_texts(), self._read_texts()
+        texts, settings, directories = self._read_texts(), self._read_texts(), self._read_texts()
         lists = [tuple(self._read_names()) for _ in range(6)]
         outside, duplicates, misleading, unread, addresses, abilities = lists
         return Inventory(
             format=format_,
             files={name: self._read_file() for name in self._read_names()},
-            folders=folders,
-            top_folder=top_folder,
+            directories=directories,
+            top_directory=top_directory,
             texts=texts,
             addresses=frozenset(addresses),
             abilities=frozenset(abilities),

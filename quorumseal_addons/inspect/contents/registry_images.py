@@ -153,9 +153,9 @@ def compare_images(sample: InspectionInput, memory: InventoryCache, until: float
             yield place_finding(found, image.name) if len(images) > 1 else found
 
 
-def _explain(refusal: QuorumsealError) -> list[str]:
+def _explain(error: QuorumsealError) -> list[str]:
     """Return why a registry did not help, and what the approver can do about it."""
-    return [str(refusal), refusal.next_step] if isinstance(refusal, ImageError) else [str(refusal)]
+    return [str(error), error.next_step] if isinstance(error, ImageError) else [str(error)]
 
 
 def _list_images(artifacts: Sequence[LocalFile]) -> tuple[RequestedImage, ...]:
@@ -186,26 +186,26 @@ def _find_platform_changes(
     old: RegistryImage | None, new: RegistryImage, reader: ImageReader
 ) -> Iterator[tuple[str, Finding]]:
     earlier = {each.name: each for each in old.image.platforms} if old else {}
-    refusal: QuorumsealError | None = None
+    error: QuorumsealError | None = None
     try:
         _check_attestations(new)
     except QuorumsealError as reason:
-        refusal = reason
+        error = reason
     for platform in new.image.platforms:
         before = earlier.get(platform.name)
         if old and not before:
             text = "The image before was not made for this platform"
             yield platform.name, warning("new-platform", text)
-        if refusal is None:  # else its registry would take as long again
+        if error is None:  # else its registry would take as long again
             try:
                 now = reader.read(new.repository, platform)
             except QuorumsealError as reason:
-                refusal = reason
+                error = reason
             else:
                 changes = _compare_with_baseline(old.repository if old else None, before, now, reader)
                 yield from ((platform.name, change) for change in changes)
                 continue
-        yield platform.name, alarm("image-unread", _UNREAD, [str(refusal)])
+        yield platform.name, alarm("image-unread", _UNREAD, [str(error)])
         yield from ((platform.name, change) for change in _compare_settings(before, platform, reader.until))
 
 

@@ -34,19 +34,19 @@ class SourceDifference(Frozen):
 
 
 def read_source_files(source: str) -> SourceFiles:
-    """Return the files of a folder's current commit, or of a commit in the current folder's repository."""
-    folder, commit = (source, "HEAD") if Path(source).is_dir() else (".", source)
-    name = _run_git(folder, "rev-parse", "--verify", "--end-of-options", f"{commit}^{{commit}}").strip()
-    listed = _run_git(folder, "ls-tree", "-rz", "--full-tree", name).split("\0")
+    """Return the files of a directory's current commit, or of a commit in the current directory's repository."""
+    directory, commit = (source, "HEAD") if Path(source).is_dir() else (".", source)
+    name = _run_git(directory, "rev-parse", "--verify", "--end-of-options", f"{commit}^{{commit}}").strip()
+    listed = _run_git(directory, "ls-tree", "-rz", "--full-tree", name).split("\0")
     entries = (entry.partition("\t") for entry in listed)
     # Not submodules: their commits are elsewhere, so one could be named by the digest of any file.
     return {path: about.partition(" blob ")[2] for about, _, path in entries if " blob " in about}
 
 
-def _run_git(folder: str, *words: str) -> str:
+def _run_git(directory: str, *words: str) -> str:
     try:
         done = subprocess.run(  # noqa: S603 - options cannot be injected: see --end-of-options
-            [*_GIT, "-C", folder, *words],
+            [*_GIT, "-C", directory, *words],
             capture_output=True,
             check=True,
             timeout=_MAX_GIT_SECONDS,
@@ -55,7 +55,7 @@ def _run_git(folder: str, *words: str) -> str:
     except FileNotFoundError:
         raise UserFacingError("usage.file", "--source needs git", "Install it.") from None
     except (subprocess.CalledProcessError, subprocess.TimeoutExpired):
-        next_step = "Name a folder with a git repository, or a commit of the one that you are in."
+        next_step = "Name a directory with a git repository, or a commit of the one that you are in."
         raise UserFacingError("usage.file", "--source names no commit that git can read", next_step) from None
     return done.stdout.decode("utf-8", "replace")
 

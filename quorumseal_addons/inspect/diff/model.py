@@ -41,7 +41,7 @@ class DiffLine(Frozen, kw_only=False):
 
 
 class ChangedFile(Frozen):
-    """A file that was added or removed, or whose contents or mode changed.  A folder's name ends in ``/``."""
+    """A file that was added or removed, or whose contents or mode changed.  A directory's name ends in ``/``."""
 
     name: str
     change: ChangeKind
@@ -49,7 +49,7 @@ class ChangedFile(Frozen):
     old_mode: str | None = None
     """The mode in the previous release, if it was different."""
     has_new_contents: bool = True
-    """False for a folder, a removed file, and a file of which only the mode changed."""
+    """False for a directory, a removed file, and a file of which only the mode changed."""
     hunks: tuple[tuple[DiffLine, ...], ...] = ()
     unread: str | None = None
     """Why it, or a part of it, was not looked into."""

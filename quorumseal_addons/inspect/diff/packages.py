@@ -10,7 +10,7 @@ from quorumseal.frozen import Frozen, replace
 from quorumseal.record.findings import Finding
 from quorumseal.terminal.formatting import size_text
 from quorumseal_addons.inspect.contents.inventory import (
-    USUAL_FOLDER_MODE,
+    USUAL_DIRECTORY_MODE,
     ContainedFile,
     Inventory,
     has_contents,
@@ -92,7 +92,7 @@ class DiffBuilder:
         findings = compare_inventories(before, new.inventory, until=self._until, source=self._source)
         self.findings += [place_finding(each, place) if place else each for each in findings]
         earlier = before.files if before else {}
-        files = [*self._list_files(earlier, new.inventory.files), *_list_folders(before, new.inventory)]
+        files = [*self._list_files(earlier, new.inventory.files), *_list_directories(before, new.inventory)]
         places = WarningLocations(findings, [each.name for each in files])
         self._add_settings(before, new.inventory, places, place)
         files = [replace(each, warnings=tuple(dict.fromkeys(places.naming(each.name)))) for each in files]
@@ -216,11 +216,11 @@ def _shorten(name: str) -> str:
     return name if len(name) <= 2 * _NAME_END_CHARS else f"{name[:_NAME_END_CHARS]}…{name[-_NAME_END_CHARS:]}"
 
 
-def _list_folders(old: Inventory | None, new: Inventory) -> Iterator[ChangedFile]:
-    """Yield the changes to folders that do not follow from the changes to files."""
+def _list_directories(old: Inventory | None, new: Inventory) -> Iterator[ChangedFile]:
+    """Yield the changes to directories that do not follow from the changes to files."""
     old = old or Inventory(format=new.format)
-    names = old.folders.keys() | new.folders.keys()
-    before, after = _find_folder_modes(old, names), _find_folder_modes(new, names)
+    names = old.directories.keys() | new.directories.keys()
+    before, after = _find_directory_modes(old, names), _find_directory_modes(new, names)
     for name in names:
         was, now = before.get(name), after.get(name)
         if was != now:
@@ -237,11 +237,11 @@ def _list_folders(old: Inventory | None, new: Inventory) -> Iterator[ChangedFile
             )
 
 
-def _find_folder_modes(inventory: Inventory, names: Iterable[str]) -> dict[str, str]:
-    """Return the mode of each of these folders that the inventory lists or implies."""
-    entries = sorted([*inventory.files, *inventory.folders])
-    implied = {name: USUAL_FOLDER_MODE for name in names if has_contents(name, entries)}
-    return implied | {name: mode or USUAL_FOLDER_MODE for name, mode in inventory.folders.items()}
+def _find_directory_modes(inventory: Inventory, names: Iterable[str]) -> dict[str, str]:
+    """Return the mode of each of these directories that the inventory lists or implies."""
+    entries = sorted([*inventory.files, *inventory.directories])
+    implied = {name: USUAL_DIRECTORY_MODE for name in names if has_contents(name, entries)}
+    return implied | {name: mode or USUAL_DIRECTORY_MODE for name, mode in inventory.directories.items()}
 
 
 def _is_binary(name: str, content: bytes) -> bool:

@@ -50,7 +50,7 @@ def main() -> None:
     source = read_source_files(wish.source) if wish.source else None
     change = read_release(wish.sample, source, until=time.monotonic() + MAX_DIFF_SECONDS / 2)
     sys.stdout.buffer.write(
-        draw_in_form(change, wish.form, OutputStyle(width=wish.width, colour=wish.colour)).encode()
+        draw_in_form(change, wish.form, OutputStyle(width=wish.width, color=wish.color)).encode()
     )
 
 

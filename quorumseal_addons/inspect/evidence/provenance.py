@@ -77,15 +77,15 @@ def verify_provenance(data: bytes, digests: Collection[str], source: str) -> tup
     ``source`` is what the policy names: a repository, and perhaps a branch or tags in it.  Raise a
     ``ProvenanceError`` if the file proves something else, or if this machine cannot tell.
     """
-    builds, refusals = list[VerifiedProvenance](), list[ProvenanceError]()
+    builds, errors = list[VerifiedProvenance](), list[ProvenanceError]()
     for attestation in _read_attestations(data):
         try:
             builds.append(_verify_build(attestation, frozenset(digests), source))
-        except ProvenanceError as refusal:
-            refusals.append(refusal)
+        except ProvenanceError as error:
+            errors.append(error)
     if not builds:
-        refusals.sort(key=lambda refusal: isinstance(refusal, UnverifiableError))
-        raise next(iter(refusals), _unreadable("it has no provenance"))
+        errors.sort(key=lambda error: isinstance(error, UnverifiableError))
+        raise next(iter(errors), _unreadable("it has no provenance"))
     return tuple(builds)
 
 

@@ -2,7 +2,7 @@
 """Reads a container image in a tar, as ``docker save`` and ``skopeo copy`` write it.
 
 Such a tar can describe its image in three ways: in the OCI layout's ``index.json``, in Docker's
-``manifest.json``, and in the folders of Docker's oldest format. Each loader prefers a different one, so all
+``manifest.json``, and in the directories of Docker's oldest format. Each loader prefers a different one, so all
 that are present must describe the same image. The tar is read once, in whatever order it has its parts.
 """
 
@@ -39,7 +39,7 @@ _PART_OF_IMAGE: Final = re.compile(
     | [0-9a-f]{64}/(layer\.tar | json | VERSION) | (sha256:)?[0-9a-f]{64}(\.tar | \.tar\.gz | \.json)?""",
     re.VERBOSE,
 )
-_FOLDER_OF_IMAGE: Final = re.compile(r"(?:\.?|blobs|blobs/sha256|[0-9a-f]{64})/?")
+_DIRECTORY_OF_IMAGE: Final = re.compile(r"(?:\.?|blobs|blobs/sha256|[0-9a-f]{64})/?")
 _OLDEST_FORMAT: Final = re.compile(r"[^/]+/layer\.tar")
 _SKIPPABLE_ZSTD_FRAME: Final = re.compile(rb"[\x50-\x5f]\x2a\x4d\x18")
 _LAZY_PULLING: Final = ("containerd.io/snapshot", "io.github.containers.zstd-chunked.")
@@ -72,7 +72,7 @@ class _SavedImage:
         self.blobs, self._links = dict[str, _Blob](), dict[str, str]()
         for entry in read_entries(stream):
             name = entry.name.decode("utf-8", "replace").removeprefix("./")
-            pattern = _FOLDER_OF_IMAGE if entry.is_folder else _PART_OF_IMAGE
+            pattern = _DIRECTORY_OF_IMAGE if entry.is_directory else _PART_OF_IMAGE
             if not pattern.fullmatch(name) or name in self.blobs or name in self._links:
                 raise NotAnImageError
             if entry.is_file:
@@ -85,7 +85,7 @@ class _SavedImage:
                 if not target.startswith("../") or not _PART_OF_IMAGE.fullmatch(target[3:]):
                     raise NotAnImageError
                 self._links[name] = target[3:]
-            elif not entry.is_folder:
+            elif not entry.is_directory:
                 raise NotAnImageError
 
     def find_blob(self, name: str) -> _Blob:
@@ -251,13 +251,13 @@ def _add_artifact(layers: Sequence[_Blob], found: FileCollector) -> None:
         if blob.data is not None:
             found.add_file(f"layer {number}", blob.size, [blob.data])
             continue
-        if blob.layer is None or blob.layer.whiteouts or blob.layer.opaque_folders:
+        if blob.layer is None or blob.layer.whiteouts or blob.layer.opaque_directories:
             raise UnreadableArtifactError("one of its layers is neither a plain tar archive nor a small file")
-        folder = f"layer {number}" if len(layers) > 1 else ""
+        directory = f"layer {number}" if len(layers) > 1 else ""
         for name in blob.layer.found.files:
-            copy_file(blob.layer.found, name, found, join(folder, name))
-        found.folders |= {
-            join(folder, name).rstrip("/"): mode for name, mode in blob.layer.found.folders.items()
+            copy_file(blob.layer.found, name, found, join(directory, name))
+        found.directories |= {
+            join(directory, name).rstrip("/"): mode for name, mode in blob.layer.found.directories.items()
         }
         copy_observations(blob.layer.found, found)
 

@@ -48,7 +48,7 @@ class FileCollector:
     ) -> None:
         self.format = format_
         self.files = dict[str, ContainedFile]()
-        self.folders = dict[str, str]()
+        self.directories = dict[str, str]()
         self.has_dot_prefix = False
         self.texts = dict[str, str]()
         self.addresses = set[str]()
@@ -67,7 +67,7 @@ class FileCollector:
         return self.format in (ArchiveFormat.DEBIAN, ArchiveFormat.IMAGE)
 
     def read_name(self, raw: bytes | str) -> str:
-        """Return a name as a path below the folder of the artifact; empty for that folder, or one outside."""
+        """Return a name as a path below the directory of the artifact; empty for that directory, or one outside."""
         text = raw if isinstance(raw, str) else decode_name(raw)
         self.budget.spend_name(text)
         parts = [part for part in text.split("/") if part not in ("", ".")]
@@ -75,7 +75,7 @@ class FileCollector:
             self.outside.add(text)
             return ""
         name = "/".join(parts)
-        # For pip, and on Windows, a backslash ends a folder's name.
+        # For pip, and on Windows, a backslash ends a directory's name.
         if ("\\" in text and not self.in_system) or not self._is_canonical(text, name):
             raise AmbiguousArchiveError("it has a name that installers read differently")
         return name
@@ -91,19 +91,19 @@ class FileCollector:
             return bool(name) and "\0" not in name and text in (name, f"{name}/")
         return text.removesuffix("/") in (name, f"./{name}", f"/{name}") if name else text in (".", "./", "/")
 
-    def add_folder(self, name: str, mode: str) -> None:
+    def add_directory(self, name: str, mode: str) -> None:
         self.budget.spend_file()
-        if self.folders.setdefault(name, mode) != mode:
-            raise AmbiguousArchiveError("it has two modes for one folder")
+        if self.directories.setdefault(name, mode) != mode:
+            raise AmbiguousArchiveError("it has two modes for one directory")
 
     def check_tree(self) -> None:
-        """Refuse a file or link that is also a folder.
+        """Refuse a file or link that is also a directory.
 
-        npm replaces such a file with the folder, and pip writes through such a link, over any other file.
+        npm replaces such a file with the directory, and pip writes through such a link, over any other file.
         """
-        names = sorted([*self.files, *self.folders])
-        if any(name in self.folders or has_contents(name, names) for name in self.files):
-            raise AmbiguousArchiveError("it has a file or link that is also a folder")
+        names = sorted([*self.files, *self.directories])
+        if any(name in self.directories or has_contents(name, names) for name in self.files):
+            raise AmbiguousArchiveError("it has a file or link that is also a directory")
 
     def add_file(
         self, name: str, size: int, chunks: Iterable[bytes], *, runs_as_owner: bool = False, mode: str = ""
@@ -164,7 +164,7 @@ class FileCollector:
 
     def check_link(self, name: str, target: str) -> None:
         self.budget.spend_name(target)
-        if not self.in_system and _leaves_folder(name, target):
+        if not self.in_system and _leaves_directory(name, target):
             self.outside.add(f"{name} -> {target}")
 
     def add_same_file(self, name: str, target: str, *, mode: str) -> None:
@@ -205,11 +205,11 @@ def decode_name(raw: bytes) -> str:
 
 
 def _is_outside(name: str) -> bool:
-    """Whether a name leaves the folder, on Windows too."""
+    """Whether a name leaves the directory, on Windows too."""
     return ".." in name.split("\\") or _ROOT.match(name) is not None
 
 
-def _leaves_folder(name: str, target: str) -> bool:
+def _leaves_directory(name: str, target: str) -> bool:
     depth = name.count("/")
     for part in target.split("/"):
         depth += {"..": -1, "": 0, ".": 0}.get(part, 1)

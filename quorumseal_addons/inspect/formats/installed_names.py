@@ -2,9 +2,9 @@
 """The names under which the files of an archive are compared with those of the previous release.
 
 Every name that is shortened could hide a move: the diff would show a file as unchanged although the installer
-now puts it somewhere else, or nowhere.  Only two things are therefore left out.  One is a folder that
+now puts it somewhere else, or nowhere.  Only two things are therefore left out.  One is a directory that
 contains the whole archive, which is compared separately.  The other is the version in the names of a wheel's
-own ``.dist-info`` and ``.data`` folders.
+own ``.dist-info`` and ``.data`` directories.
 """
 
 import re
@@ -15,12 +15,12 @@ from unicodedata import normalize
 
 from quorumseal_addons.inspect.formats.decompression import AmbiguousArchiveError
 
-_WHEEL_FOLDER: Final = re.compile(r"\A([^/-]*)[^/]*(\.(?:dist-info|data))(?=/|\Z)")
+_WHEEL_DIRECTORY: Final = re.compile(r"\A([^/-]*)[^/]*(\.(?:dist-info|data))(?=/|\Z)")
 _WHEEL_LIBRARY: Final = re.compile(r"[^/]*\.data/(?:purelib|platlib)/(.+)", re.DOTALL)
 _WHEEL_SCHEME: Final = re.compile(r"(?:[^/]*\.data/(purelib|platlib|scripts|headers|data)/)?(.*)", re.DOTALL)
-_SCHEME_FOLDERS: Final = {"scripts": "bin/", "headers": "headers/"}
-_PLAIN_DATA_FOLDERS: Final = ("share/", "etc/")
-"""No installation scheme puts libraries, scripts or headers below these folders of an environment."""
+_SCHEME_DIRECTORIES: Final = {"scripts": "bin/", "headers": "headers/"}
+_PLAIN_DATA_DIRECTORIES: Final = ("share/", "etc/")
+"""No installation scheme puts libraries, scripts or headers below these directories of an environment."""
 _VERSION: Final = re.compile(r"(?i)[-_.]?v?\d+(\.\d+)+([-+.]?(rc|beta|alpha|dev|post|[ab])[-.]?\d*)?")
 _NPM_FILE: Final = re.compile(r"[^/]+/package\.json", re.IGNORECASE)
 _MISLEADING: Final = re.compile(
@@ -30,56 +30,58 @@ _MISLEADING: Final = re.compile(
 """Control characters, spaces without width, and what turns text around; other languages need joiners."""
 
 
-def find_top_folder(files: Collection[str], folders: Iterable[str]) -> str:
-    """Return the folder that contains every entry, which pip, uv and npm remove; empty if there is none."""
-    tops = {name.partition("/")[0] for name in (*files, *folders) if name}
+def find_top_directory(files: Collection[str], directories: Iterable[str]) -> str:
+    """Return the directory that contains every entry, which pip, uv and npm remove; empty if there is none."""
+    tops = {name.partition("/")[0] for name in (*files, *directories) if name}
     return tops.pop() if len(tops) == 1 and tops.isdisjoint(files) else ""
 
 
-def check_npm_layout(files: Collection[str], top_folder: str) -> None:
+def check_npm_layout(files: Collection[str], top_directory: str) -> None:
     """Refuse an npm package with several top-level entries.
 
-    npm merges all top-level folders and drops all top-level files, while other programs keep them.
+    npm merges all top-level directories and drops all top-level files, while other programs keep them.
     """
-    if not top_folder and any(map(_NPM_FILE.fullmatch, files)):
+    if not top_directory and any(map(_NPM_FILE.fullmatch, files)):
         raise AmbiguousArchiveError(
-            "it has a package.json, but its files are not all in one top-level folder"
+            "it has a package.json, but its files are not all in one top-level directory"
         )
 
 
 def check_wheel_layout(files: Collection[str]) -> None:
-    """Refuse a wheel with a ``.dist-info`` or ``.data`` folder other than its own.
+    """Refuse a wheel with a ``.dist-info`` or ``.data`` directory other than its own.
 
-    pip installs from any folder whose name ends in ``.data``, and uv only from the wheel's own.  Such a
-    folder inside ``purelib`` or ``platlib`` would be merged with the wheel's own during the installation.
+    pip installs from any directory whose name ends in ``.data``, and uv only from the wheel's own.  Such a
+    directory inside ``purelib`` or ``platlib`` would be merged with the wheel's own during the installation.
     """
-    folders = {match[0] for match in map(_WHEEL_FOLDER.match, files) if match}
-    stems = {folder.rpartition(".")[0] for folder in folders}
+    directories = {match[0] for match in map(_WHEEL_DIRECTORY.match, files) if match}
+    stems = {directory.rpartition(".")[0] for directory in directories}
     libraries = filter(None, map(_WHEEL_LIBRARY.fullmatch, files))
-    is_nested = any(_WHEEL_FOLDER.match(library[1]) for library in libraries)
-    if is_nested or len(stems) > 1 or any(f"{stem}.dist-info" not in folders for stem in stems):
-        raise AmbiguousArchiveError("it has a .data or .dist-info folder that does not belong to the wheel")
+    is_nested = any(_WHEEL_DIRECTORY.match(library[1]) for library in libraries)
+    if is_nested or len(stems) > 1 or any(f"{stem}.dist-info" not in directories for stem in stems):
+        raise AmbiguousArchiveError(
+            "it has a .data or .dist-info directory that does not belong to the wheel"
+        )
 
 
 def without_wheel_version(name: str) -> str:
-    return _WHEEL_FOLDER.sub(r"\1\2", name)
+    return _WHEEL_DIRECTORY.sub(r"\1\2", name)
 
 
 def find_wheel_collisions(files: Iterable[str]) -> set[str]:
     """Return the places to which a wheel can install two files, so that their order decides which stays.
 
-    A wheel's ``data`` folder is the root of the environment, which contains the folders for libraries,
+    A wheel's ``data`` directory is the root of the environment, which contains the directories for libraries,
     scripts and headers.  Their locations depend on the platform and the installer's options, so a data file
     counts as a collision if its path merely ends with the path of such a file.
     """
     places, data_paths, other_paths = Counter[str](), set[str](), set[str]()
     for match in filter(None, map(_WHEEL_SCHEME.fullmatch, map(_fold, files))):
         scheme, path = match.groups()
-        places[_SCHEME_FOLDERS.get(scheme, "") + re.sub(r"\Alib64/", "lib/", path)] += 1
+        places[_SCHEME_DIRECTORIES.get(scheme, "") + re.sub(r"\Alib64/", "lib/", path)] += 1
         (data_paths if scheme == "data" else other_paths).add(path)
     collisions = {place for place, count in places.items() if count > 1}
     for path in data_paths:
-        if not path.startswith(_PLAIN_DATA_FOLDERS):
+        if not path.startswith(_PLAIN_DATA_DIRECTORIES):
             collisions |= other_paths.intersection(path[slash.end() :] for slash in re.finditer("/", path))
     return collisions
 
@@ -101,5 +103,5 @@ def is_misleading(name: str) -> bool:
 
 def without_version(file_name: str) -> str:
     """Return the name of an artifact that is one plain file, the same for each version."""
-    name = file_name.encode(errors="backslashreplace").decode()  # of any bytes that a folder takes
+    name = file_name.encode(errors="backslashreplace").decode()  # of any bytes that a directory takes
     return _VERSION.sub("", re.sub(r"\.(gz|bz2|xz|zst)$", "", name)) or name

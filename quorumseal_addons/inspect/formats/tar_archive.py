@@ -22,11 +22,11 @@ from quorumseal_addons.inspect.formats.decompression import (
 from quorumseal_addons.inspect.formats.file_collector import FileCollector, decode_name
 
 BLOCK: Final = 512
-CONTROL_FOLDER: Final = "DEBIAN"
-"""The folder under which the control files of a Debian package are listed."""
+CONTROL_DIRECTORY: Final = "DEBIAN"
+"""The directory under which the control files of a Debian package are listed."""
 _MAX_HEADER_BYTES: Final = 1 << 20
 _SET_UID, _SET_GID, _GROUP_RUNS = 0o4000, 0o2000, 0o010
-_FILES, _HARD_LINK, _SYMBOLIC_LINK, _FOLDER = (b"0", b"\0"), b"1", b"2", b"5"
+_FILES, _HARD_LINK, _SYMBOLIC_LINK, _DIRECTORY = (b"0", b"\0"), b"1", b"2", b"5"
 _DEVICES: Final = {b"3": "a device", b"4": "a device", b"6": "a pipe"}
 _LONG_NAMES: Final = {b"L": b"path", b"K": b"linkpath"}
 _PAX, _PAX_FOR_ALL = b"x", b"g"
@@ -57,7 +57,7 @@ _OVERLAY_ATTRIBUTE: Final = re.compile(
 """Some builders leak ``impure`` and ``origin`` into their layers, but those two change no file."""
 _OWNER_KEYS: Final = (b"uid", b"gid", b"uname", b"gname")
 _MAX_OWNER_BYTES: Final = 64
-_ROOT_IN_FOLDER: Final = re.compile(rb"[^/]*/(?://|/?\\|/?[A-Za-z]:(?!:))")
+_ROOT_IN_DIRECTORY: Final = re.compile(rb"[^/]*/(?://|/?\\|/?[A-Za-z]:(?!:))")
 _NOT_PLAIN: Final = "it has an entry that installers read differently"
 
 
@@ -85,8 +85,8 @@ class TarEntry(Frozen):
         return self.kind in _FILES
 
     @property
-    def is_folder(self) -> bool:
-        return self.kind == _FOLDER
+    def is_directory(self) -> bool:
+        return self.kind == _DIRECTORY
 
     @property
     def is_hard_link(self) -> bool:
@@ -154,23 +154,23 @@ def _text(field: bytes) -> bytes:
 
 
 def read_tar(stream: BoundedStream, found: FileCollector, *, below: str = "") -> None:
-    """Add all files; ``below`` is a folder for them."""
+    """Add all files; ``below`` is a directory for them."""
     begins_with_dot, npm_names, short_names = set[bool](), set[bytes](), list[bytes]()
     for entry in read_entries(stream):
         name = found.read_name(entry.name)
-        if found.in_system and not below and name.partition("/")[0] == CONTROL_FOLDER:
+        if found.in_system and not below and name.partition("/")[0] == CONTROL_DIRECTORY:
             raise AmbiguousArchiveError("it installs files that would be shown as its control files")
-        if entry.is_folder:
-            found.add_folder((below + name).rstrip("/"), entry.describe_mode(with_owner=found.in_system))
+        if entry.is_directory:
+            found.add_directory((below + name).rstrip("/"), entry.describe_mode(with_owner=found.in_system))
             continue
         if not name:
-            _check_plain(found.outside)  # Only a folder can be named ".".
+            _check_plain(found.outside)  # Only a directory can be named ".".
             continue
-        if not found.in_system:  # npm drops the first folder, even ".", and then what looks like a root
+        if not found.in_system:  # npm drops the first directory, even ".", and then what looks like a root
             found.has_dot_prefix = entry.name.startswith(b"./")
             begins_with_dot.add(found.has_dot_prefix)
             _check_plain(len(begins_with_dot) == 1)
-            _check_plain(not _ROOT_IN_FOLDER.match(entry.name))
+            _check_plain(not _ROOT_IN_DIRECTORY.match(entry.name))
             npm_names.add(entry.name.partition(b"/")[2].lower())
             if entry.short_name and entry.is_file:  # npm installs nothing but files.
                 short_names.append(entry.short_name)
@@ -259,7 +259,9 @@ def _read_header(block: bytes) -> TarEntry:
     _check_plain(name and not any(rest))
     _check_plain(form == _POSIX or (form in (_GNU, _OLDEST) and not prefix))
     _check_plain(bool(link) == (kind in (_HARD_LINK, _SYMBOLIC_LINK)))
-    _check_plain(kind != b"\0" or not name.endswith(b"/"))  # for Python a folder, whatever its long name is
+    _check_plain(
+        kind != b"\0" or not name.endswith(b"/")
+    )  # for Python a directory, whatever its long name is
     name = prefix + b"/" + name if prefix else name
     return TarEntry(
         name=name,
@@ -277,7 +279,7 @@ def _read_entry(header: TarEntry, extended: Mapping[bytes, bytes], *, is_pax: bo
     if header.is_file:
         _check_plain(not name.endswith(b"/"))
     else:
-        _check_plain(header.kind in (_HARD_LINK, _SYMBOLIC_LINK, _FOLDER, *_DEVICES) and not header.size)
+        _check_plain(header.kind in (_HARD_LINK, _SYMBOLIC_LINK, _DIRECTORY, *_DEVICES) and not header.size)
     if not extended:
         return header
     _check_plain(header.link or b"linkpath" not in extended)

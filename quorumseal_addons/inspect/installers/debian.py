@@ -33,8 +33,10 @@ def find_started_files(inventory: Inventory, postinst: str = "") -> Iterator[Exe
     in_container = inventory.format is ArchiveFormat.IMAGE
     words = set(re.findall(r"[\w-]+", postinst))
     for name, file in inventory.files.items():
-        as_folder = [f"{name}/x"] if file.link else []  # a link can replace a whole folder, as etc/cron.d
-        times = (find_start_time(each, in_container=in_container) for each in (name, *as_folder))
+        as_directory = (
+            [f"{name}/x"] if file.link else []
+        )  # a link can replace a whole directory, as etc/cron.d
+        times = (find_start_time(each, in_container=in_container) for each in (name, *as_directory))
         if when := next(filter(None, times), ""):
             service = re.match(r"[\w-]*", name.rpartition("/")[2])
             waits = when == ON_REQUEST and service is not None and service[0] not in words
@@ -62,15 +64,15 @@ def _list_packages(inventory: Inventory, field: re.Pattern[str]) -> dict[str, st
 def list_followed_links(old: Inventory, new: Inventory) -> Iterator[str]:
     """Yield the links of the previous release that dpkg keeps during an upgrade, instead of replacing them.
 
-    It does so where the new release has a folder, whose files then go where the link leads, or a conffile.
+    It does so where the new release has a directory, whose files then go where the link leads, or a conffile.
     """
     if new.format is not ArchiveFormat.DEBIAN:
         return
-    entries, conffiles = sorted([*new.files, *new.folders]), new.texts.get("DEBIAN/conffiles", "")
+    entries, conffiles = sorted([*new.files, *new.directories]), new.texts.get("DEBIAN/conffiles", "")
     for name, file in old.files.items():
         if file.link:
             is_conffile = name in new.files and new.files[name].link != file.link and name in conffiles
-            if is_conffile or name in new.folders or has_contents(name, entries):
+            if is_conffile or name in new.directories or has_contents(name, entries):
                 yield f"{name} -> {file.link}"
 
 

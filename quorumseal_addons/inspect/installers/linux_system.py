@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Files that a Linux system runs or obeys by itself, by the folder in which it looks for them."""
+"""Files that a Linux system runs or obeys by itself, by the directory in which it looks for them."""
 
 import re
 from collections.abc import Mapping

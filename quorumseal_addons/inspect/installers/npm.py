@@ -33,7 +33,7 @@ _INSTALL_SETTINGS: Final = (
 
 
 def _manifests(inventory: Inventory) -> Iterator[tuple[str, dict[str, object]]]:
-    """Yield the folder and manifest of the package, and of each package bundled with it."""
+    """Yield the directory and manifest of the package, and of each package bundled with it."""
     for name, text in inventory.texts.items():
         if found := _MANIFEST.fullmatch(name):
             yield found[1], read_object(text)
@@ -42,28 +42,28 @@ def _manifests(inventory: Inventory) -> Iterator[tuple[str, dict[str, object]]]:
 def find_unreadable_manifests(inventory: Inventory) -> tuple[str, ...]:
     """Return those that are no objects, or list packages otherwise than by name: npm makes names up."""
     return tuple(
-        f"{folder}package.json"
-        for folder, manifest in _manifests(inventory)
+        f"{directory}package.json"
+        for directory, manifest in _manifests(inventory)
         if not manifest or any(manifest.get(part) and not as_object(manifest[part]) for part in _NEEDED)
     )
 
 
 def find_autostarts(inventory: Inventory) -> Iterator[ExecutionHook]:
-    for folder, manifest in _manifests(inventory):
+    for directory, manifest in _manifests(inventory):
         scripts = as_object(manifest.get("scripts"))
         for name in _INSTALL_SCRIPTS:
             if command := scripts.get(name):
                 others = "\n".join(_find_called_scripts(str(command), scripts))
                 yield ExecutionHook(
-                    place=folder + name, when=AT_INSTALLATION, command=str(command), script=others
+                    place=directory + name, when=AT_INSTALLATION, command=str(command), script=others
                 )
-        if f"{folder}binding.gyp" in inventory.files:
+        if f"{directory}binding.gyp" in inventory.files:
             is_called = scripts.get("preinstall") or scripts.get("install")  # an empty one calls nothing
             yield ExecutionHook(
-                place=f"{folder}binding.gyp",
+                place=f"{directory}binding.gyp",
                 when=AT_INSTALLATION,
                 command="" if is_called else "node-gyp rebuild",
-                script=inventory.texts.get(f"{folder}binding.gyp", ""),  # it can have commands of its own
+                script=inventory.texts.get(f"{directory}binding.gyp", ""),  # it can have commands of its own
             )
     extension = read_object(inventory.texts.get("extension/package.json", "{}"))
     events = extension.get("activationEvents")
@@ -138,9 +138,9 @@ def list_needed_packages(inventory: Inventory) -> Iterator[tuple[str, str]]:
     registry = find_registry(inventory)
     locked = list(_list_locked(inventory))
     yield from ((name, "") for name, address in locked if address in ("", registry))
-    for folder, manifest in _manifests(inventory):
-        if folder:
-            yield folder.rpartition("node_modules/")[2].rstrip("/"), "(bundled)"
+    for directory, manifest in _manifests(inventory):
+        if directory:
+            yield directory.rpartition("node_modules/")[2].rstrip("/"), "(bundled)"
             continue
         peers = as_object(manifest.get("peerDependenciesMeta")).items()
         optional = {name for name, meta in peers if as_object(meta).get("optional")}
@@ -200,8 +200,8 @@ def find_commands(inventory: Inventory) -> set[str]:
     commands = manifest.get("bin")
     if isinstance(commands, str):
         return {str(manifest.get("name", "")).rpartition("/")[2]}
-    folder = as_object(manifest.get("directories")).get("bin")
-    if commands or not isinstance(folder, str):
+    directory = as_object(manifest.get("directories")).get("bin")
+    if commands or not isinstance(directory, str):
         return set(as_object(commands))
-    inside = normpath(folder).strip("./") + "/"
+    inside = normpath(directory).strip("./") + "/"
     return {name.rpartition("/")[2] for name in inventory.files if name.startswith(inside)}

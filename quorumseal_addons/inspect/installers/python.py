@@ -125,9 +125,9 @@ def _find_build_hooks(inventory: Inventory) -> Iterator[ExecutionHook]:
     """Yield the settings by which a build runs code of the source distribution, besides its setup.py."""
     project = _read_project(inventory)
     build = as_object(project.get("build-system"))
-    if folder := " ".join(_list_texts(build.get("backend-path"))):
+    if directory := " ".join(_list_texts(build.get("backend-path"))):
         module = " ".join(_list_texts(build.get("build-backend"))).partition(":")[0].replace(".", "/")
-        yield ExecutionHook(place="build-backend", when=_FROM_SOURCE, command=f"{folder}/{module}.py")
+        yield ExecutionHook(place="build-backend", when=_FROM_SOURCE, command=f"{directory}/{module}.py")
     waiting: list[tuple[str, object]] = [("tool", project.get("tool"))]
     while waiting:
         place, value = waiting.pop()

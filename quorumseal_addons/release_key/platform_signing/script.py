@@ -16,9 +16,9 @@ LOG_NAME: Final = "signed.log"
 MAX_SECONDS: Final = 600.0
 
 
-def open_log(folder: Path) -> IO[str]:
+def open_log(directory: Path) -> IO[str]:
     """What a signer prints may have its PIN: only this user reads it, and never the caller."""
-    return open(folder / LOG_NAME, "a", 1, "utf-8", opener=lambda path, flags: os.open(path, flags, 0o600))
+    return open(directory / LOG_NAME, "a", 1, "utf-8", opener=lambda path, flags: os.open(path, flags, 0o600))
 
 
 def run_script(script: Path, argument: str, name: str, request: Request, log: IO[str]) -> None:
@@ -41,5 +41,5 @@ def run_script(script: Path, argument: str, name: str, request: Request, log: IO
 
 
 def script_failure(what: str) -> UserFacingError:
-    next_step = f"Its operator finds more in {LOG_NAME}, in the key's folder. Sending it again is safe."
+    next_step = f"Its operator finds more in {LOG_NAME}, in the key's directory. Sending it again is safe."
     return UserFacingError("sign.script", f"No file is returned: the signing script {what}", next_step)

@@ -35,22 +35,22 @@ from quorumseal_addons.release_key.signing_protocol import SignRequest
 def sign_copies(
     given: IO[bytes],
     to: IO[bytes],
-    folder: Path,
+    directory: Path,
     key: PrivateKey,
     script: Path,
     clock: Callable[[], datetime],
 ) -> tuple[Request, list[Subject]]:
     """Answer an archive with that of its signed copies, or write nothing; return what is shipped."""
-    with TemporaryDirectory() as scratch, unpacking(given) as incoming, open_log(folder) as log:
+    with TemporaryDirectory() as scratch, unpacking(given) as incoming, open_log(directory) as log:
         question = SignRequest(bundle=incoming.read_document(), status=incoming.read_document())
-        request = open_question(question, folder, key.public, at=clock())
+        request = open_question(question, directory, key.public, at=clock())
         release = f"{request.product}@{request.version}"
         own = [release + SUFFIX, release + COPIES_SUFFIX]
         check_names([*own, *(each.name for each in files_in(request.artifacts))])
         images = [each.pinned for each in images_in(request.artifacts)]
         require(all(re.fullmatch(r"\w[\w.:/-]*@sha256:\w+", each, re.ASCII) for each in images), "sign.image")
         copies = _take_approved(incoming, request, Path(scratch))
-        open_question(question, folder, key.public, at=clock())  # a slow caller could outwait a revocation
+        open_question(question, directory, key.public, at=clock())  # a slow caller could outwait a revocation
 
         log.write(f"{clock():%FT%TZ} {release} {request.digest}\n")
         for name, argument in [*copies.items(), *zip(images, images, strict=True)]:
@@ -58,12 +58,12 @@ def sign_copies(
         try:
             results = [each for name, copy in copies.items() for each in _find_results(name, copy)]
             check_names([*own, *(each.name for each, _ in results)])
-        except QuorumsealError as refusal:
-            log.write(f"{refusal} {refusal.facts}\n")
+        except QuorumsealError as error:
+            log.write(f"{error} {error.facts}\n")
             raise script_failure("removed its file, or left a link or a file with an unfit name") from None
         shipped = [each for each, _ in results]
         log.writelines(f"made {digest_text(each)} {each.name}\n" for each in shipped)
-        open_question(question, folder, key.public, at=clock())  # and so could slow signers
+        open_question(question, directory, key.public, at=clock())  # and so could slow signers
 
         answer = {each.name: path for each, path in results} | {name: Path(scratch, name) for name in own}
         answer[own[0]].write_bytes(question.bundle)
@@ -73,7 +73,7 @@ def sign_copies(
 
 
 def _take_approved(incoming: ArchiveReader, request: Request, scratch: Path) -> Mapping[str, Path]:
-    """Return a copy of each approved file, alone in a folder; refuse unless exactly these come."""
+    """Return a copy of each approved file, alone in a directory; refuse unless exactly these come."""
     wanted = {each.name: each.digest.sha256 for each in files_in(request.artifacts)}
     release, copies = f"{request.product} {request.version}", dict[str, Path]()
     while found := incoming.find_next(MAX_FILE_BYTES):

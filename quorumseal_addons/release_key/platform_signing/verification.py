@@ -8,7 +8,7 @@ from quorumseal.artifacts.digests import find_files, hash_files
 from quorumseal.consumer.bundle_discovery import COPIES_SUFFIX, SUFFIX, find_copies
 from quorumseal.consumer.error_messages import explaining
 from quorumseal.consumer.trust_context import TrustContext
-from quorumseal.consumer.verification import VerificationResult, VerifyOptions, folder_of, judge
+from quorumseal.consumer.verification import VerificationResult, VerifyOptions, directory_of, judge
 from quorumseal.errors import UserFacingError, require
 from quorumseal.frozen import replace
 from quorumseal.kernel.artifact_files import match_files
@@ -47,7 +47,7 @@ def _find_statement(path: str, bundle: str | None) -> str:
     found = (
         [bundle.removesuffix(SUFFIX) + COPIES_SUFFIX]
         if bundle
-        else find_copies(path) or find_copies(folder_of(path))
+        else find_copies(path) or find_copies(directory_of(path))
     )
     require(len(found) <= 1, "usage.bundles")
     if not any(map(os.path.lexists, found)):

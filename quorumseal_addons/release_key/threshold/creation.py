@@ -51,7 +51,7 @@ def create_in_shares(arguments: Namespace) -> None:
     needed, one_administrator = arguments.threshold or 0, arguments.one_administrator or frozenset()
     with open_host(arguments) as host:
         with host.log() as (state, _):
-            plan, former = plan_of(state.root, state.policy), require_readable(state.terms).holders
+            plan, former = plan_of(state.root, state.policy), require_readable(state.settings).holders
         check_wish(names, needed, one_administrator, state.policy)
         if host.name not in plan.root:
             reason = "Only a member of the root proposes a release key"
@@ -77,7 +77,9 @@ def create_in_shares(arguments: Namespace) -> None:
 def check_wish(names: frozenset[str], needed: int, one_administrator: frozenset[str], policy: Policy) -> None:
     if not MIN_NEEDED_HOLDERS <= needed <= len(names) <= MAX_HOLDERS:
         reason = f"A key in shares has up to {MAX_HOLDERS} holders, of whom two or more sign"
-        raise UserFacingError("usage.arguments", reason, "Write it like --holders alice,bob,carol --threshold 2")
+        raise UserFacingError(
+            "usage.arguments", reason, "Write it like --holders alice,bob,carol --threshold 2"
+        )
     if without := names - {each.name for each in agents_of(names, policy)}:
         reason = f"The policy lists no agent of {all_of(without)} that could keep a share"
         raise UserFacingError("usage.arguments", reason, "Name other --holders.")
@@ -99,10 +101,10 @@ def _order(host: AgentHost, order: KeyGenerationRequest) -> ThresholdKey:
         try:
             if answer := host.call(ORDERING, write_message(order), wait_seconds=_CALL_SECONDS):
                 return read_shared_key(answer)
-        except QuorumsealError as refusal:
-            if refusal.code != "add_on.holders":
+        except QuorumsealError as error:
+            if error.code != "add_on.holders":
                 raise
-            named = ((fault, refusal.facts.get(fault)) for fault in HolderFailure)
+            named = ((fault, error.facts.get(fault)) for fault in HolderFailure)
             faults = {name: fault for fault, names in named if isinstance(names, tuple) for name in names}
         missing = HoldersMissingError({name: faults[name] for name in order.names & faults.keys()})
         if time.monotonic() >= until or {*faults.values()} - {HolderFailure.AWAY, HolderFailure.SILENT}:

@@ -62,7 +62,7 @@ class KeyShareHolder:
         if not isinstance(key, Ed25519PrivateKey):
             raise ThresholdKeyError("only an agent key in an Ed25519 file can keep a share")
         self._host, self._now, self._key = host, now, key
-        self._kept, self._me = StoredShares(host.folder), Participant(name=host.name, agent=key.public.raw)
+        self._kept, self._me = StoredShares(host.directory), Participant(name=host.name, agent=key.public.raw)
         self._nonces: tuple[Nonces, datetime] | None = None
         self._hold(self._kept.find_key())
 
@@ -75,10 +75,10 @@ class KeyShareHolder:
         return HolderPoll(answer=answer, shares=self._made.digest, commitment=nonces.commitment)
 
     def answer(self, question: bytes) -> HolderResponse:
-        """Answer a question, which may be hostile, or raise a refusal."""
+        """Answer a question, which may be hostile, or raise an error."""
         asked, nonces, self._nonces = read_object(question, HolderRequest), self._nonces, None
         with self._host.log() as (state, history):
-            require_readable(state.terms)
+            require_readable(state.settings)
             if asked.sign and self._made and nonces:
                 return HolderResponse(part=self._sign(asked.sign, self._made, nonces, state, history))
             if asked.compare:
@@ -169,7 +169,7 @@ def _check_plan(plan: DkgParams, state: LogState) -> None:
 
 def _check_signers(asked: PartialSignRequest, made: ThresholdKey, state: LogState) -> None:
     """Refuse to sign with others than enough of the holders whom the policy names now, each with one part."""
-    holders, numbers = require_readable(state.terms).holders, [each.number for each in asked.signers]
+    holders, numbers = require_readable(state.settings).holders, [each.number for each in asked.signers]
     if holders is None or not is_in_use(made, state.policy) or asked.shares != made.digest:
         raise ThresholdKeyError("this is no share of the policy's release key")
     signers = [each for number, each in enumerate(made.plan.holders, start=1) if number in numbers]

@@ -97,7 +97,7 @@ class ThresholdKeyManager:
         if not self._room.list_present() or not self._host.is_serving:
             return
         with self._host.log() as (state, _):
-            holders = None if isinstance(state.terms, Unreadable) else state.terms.holders
+            holders = None if isinstance(state.settings, Unreadable) else state.settings.holders
         if holders is None:
             self._host.report(HOLDING, _HANDING_ON, None)
             return
@@ -111,7 +111,7 @@ class ThresholdKeyManager:
 
     def sign(self, state: LogState, request: str, messages: Sequence[bytes]) -> dict[bytes, bytes]:
         """Return the signatures for one release, or raise an error that names the missing holders."""
-        holders = require_readable(state.terms).holders
+        holders = require_readable(state.settings).holders
         assert holders is not None  # noqa: S101 - the caller has looked
         due, made = list_holders(state.policy, holders.names), self._find_key(holders.key)
         if made is None:

@@ -53,7 +53,7 @@ class HolderRequest(JsonObject):
 
 
 class HolderResponse(JsonObject):
-    """What the question asks for; a refusal has none of it, and its holder's own agent says why."""
+    """What the question asks for; an error has none of it, and its holder's own agent says why."""
 
     wrong_dealers: Annotated[tuple[Name, ...], Bounds(0, MAX_HOLDERS)] = ()
     """Those who dealt this holder a wrong share, as the holder says."""

@@ -45,7 +45,7 @@ def run(arguments: Namespace) -> int:
     with open_host(arguments) as host:
         with host.log() as (state, history):
             holders, policies = (
-                require_readable(state.terms).holders,
+                require_readable(state.settings).holders,
                 [each.policy for each in all_policies(history)],
             )
         if holders is None:
@@ -83,7 +83,7 @@ def _agree(
     host: AgentHost, holders: KeyShareHolders, policies: list[Policy], screen: Screen, *, yes: bool
 ) -> int | None:
     """Return how many holders must agree; None if the key has changed hands."""
-    kept, policy = StoredShares(host.folder), policies[-1]
+    kept, policy = StoredShares(host.directory), policies[-1]
     made = kept.find_key()
     if made is None or not is_in_use(made, policy):
         reason = "This machine has no share of the release key"

@@ -7,7 +7,7 @@ from itertools import takewhile
 from quorumseal.governance.key_share_holders import agents_of
 from quorumseal.kernel.policy import Policy
 from quorumseal.kernel.signers import Key, load_key
-from quorumseal.rules.policy_settings import has_readable_terms, require_terms
+from quorumseal.rules.policy_settings import has_readable_settings, require_settings
 from quorumseal_addons.release_key.threshold.dkg import DkgParams, Participant, ThresholdKey, check_dealing
 from quorumseal_addons.release_key.threshold.ed25519_group import ThresholdKeyError
 
@@ -25,13 +25,13 @@ def list_remaining(plan: DkgParams, policy: Policy) -> tuple[Participant, ...]:
 
 
 def is_in_use(made: ThresholdKey, policy: Policy) -> bool:
-    holders = require_terms(policy).holders
+    holders = require_settings(policy).holders
     return holders is not None and holders.key == Key.of(made.public_key).id
 
 
 def is_handed_on(plan: DkgParams, policy: Policy) -> bool:
     """Whether the holders of a plan are those of the policy, by their agents and by number."""
-    holders = require_terms(policy).holders
+    holders = require_settings(policy).holders
     return (holders and (list_holders(policy, holders.names), holders.needed)) == (plan.holders, plan.needed)
 
 
@@ -40,7 +40,7 @@ def is_newer(made: ThresholdKey, other: ThresholdKey, policies: Sequence[Policy]
 
     A policy that this version cannot read may have named either, so earlier policies then decide nothing.
     """
-    for policy in takewhile(has_readable_terms, reversed(policies)):
+    for policy in takewhile(has_readable_settings, reversed(policies)):
         if (fits := is_handed_on(made.plan, policy)) != is_handed_on(other.plan, policy):
             return fits
     return False
@@ -48,7 +48,7 @@ def is_newer(made: ThresholdKey, other: ThresholdKey, policies: Sequence[Policy]
 
 def check_copy(made: ThresholdKey, policies: Sequence[Policy]) -> None:
     """Refuse what are not shares of the newest policy's key, dealt to the holders of some policy."""
-    readable = filter(has_readable_terms, policies)
+    readable = filter(has_readable_settings, policies)
     if not is_in_use(made, policies[-1]) or not any(is_handed_on(made.plan, policy) for policy in readable):
         raise ThresholdKeyError("these are not the shares of the policy's release key")
     made.check_confirmations()

@@ -49,9 +49,9 @@ def hold(host: AgentHost, stop: threading.Event, warn: Callable[[str], None]) ->
                 pause = MIN_PAUSE_SECONDS
                 if answer is None:
                     stop.wait(pause)  # a coordinator that never waits must not keep this machine busy
-        except QuorumsealError as refusal:
-            if not refusal.code.startswith(("coordinator.", "caller.", "add_on.")):  # the agent says these
-                warn(_explain(refusal))
+        except QuorumsealError as failure:
+            if not failure.code.startswith(("coordinator.", "caller.", "add_on.")):  # the agent says these
+                warn(_explain(failure))
         except Exception as error:
             warn(f"Your share of the release key is not used: {type(error).__name__}.")
         stop.wait(pause)
@@ -61,8 +61,8 @@ def hold(host: AgentHost, stop: threading.Event, warn: Callable[[str], None]) ->
 def answer_or_refuse(holder: KeyShareHolder, question: bytes, warn: Callable[[str], None]) -> HolderResponse:
     try:
         answer = holder.answer(question)
-    except QuorumsealError as refusal:
-        warn(_explain(refusal))
+    except QuorumsealError as error:
+        warn(_explain(error))
         return HolderResponse()
     if answer.agrees is False:
         warn("The policy gives the release key other holders. To agree, run: quorumseal release-key reshare")
@@ -71,10 +71,8 @@ def answer_or_refuse(holder: KeyShareHolder, question: bytes, warn: Callable[[st
     return answer
 
 
-def _explain(refusal: QuorumsealError) -> str:
+def _explain(error: QuorumsealError) -> str:
     reason = (
-        refusal.facts["detail"]
-        if isinstance(refusal, ThresholdKeyError)
-        else explain_to_member(refusal).reason
+        error.facts["detail"] if isinstance(error, ThresholdKeyError) else explain_to_member(error).reason
     )
     return f"Your share of the release key was not used: {reason}."

@@ -30,13 +30,13 @@ def read_yaml(path: Path) -> dict[str, Any]:
 
 
 def run_shell(
-    script: str, folder: Path, environment: Mapping[str, str]
+    script: str, directory: Path, environment: Mapping[str, str]
 ) -> "subprocess.CompletedProcess[str]":
     """Run a script as GitHub's runner does, with nothing of this process's environment but the programs."""
-    programs = {"PATH": f"{folder}/programs:{os.environ['PATH']}", "HOME": str(folder)}
+    programs = {"PATH": f"{directory}/programs:{os.environ['PATH']}", "HOME": str(directory)}
     return subprocess.run(
         ["bash", "--noprofile", "--norc", "-eo", "pipefail", "-c", script],
-        cwd=folder,
+        cwd=directory,
         env=programs | dict(environment),
         stdin=subprocess.DEVNULL,
         capture_output=True,
@@ -46,9 +46,9 @@ def run_shell(
     )
 
 
-def put_program(folder: Path, name: str, script: str) -> None:
-    """Let this script stand in for a program, for the steps that run in that folder."""
-    program = folder / "programs" / name
+def put_program(directory: Path, name: str, script: str) -> None:
+    """Let this script stand in for a program, for the steps that run in that directory."""
+    program = directory / "programs" / name
     program.parent.mkdir(parents=True, exist_ok=True)
     program.write_text(f"#!/bin/sh\n{script}\n")
     program.chmod(0o755)
@@ -57,16 +57,16 @@ def put_program(folder: Path, name: str, script: str) -> None:
 class FakeRunner:
     """A fresh machine in GitHub Actions: its workspace is empty, as in a job without checkout."""
 
-    def __init__(self, folder: Path, action: Path) -> None:
-        self.folder, self.action = folder, folder.with_name("action")
+    def __init__(self, directory: Path, action: Path) -> None:
+        self.directory, self.action = directory, directory.with_name("action")
         shutil.copytree(action, self.action)
-        (folder / "temp").mkdir(parents=True)
-        put_program(folder, "sleep", "")
+        (directory / "temp").mkdir(parents=True)
+        put_program(directory, "sleep", "")
         self._environment = {
-            "RUNNER_TEMP": str(folder / "temp"),
+            "RUNNER_TEMP": str(directory / "temp"),
             "GITHUB_REF_NAME": "v1.0",
-            "GITHUB_OUTPUT": str(folder / "outputs"),
-            "GITHUB_STEP_SUMMARY": str(folder / "summary"),
+            "GITHUB_OUTPUT": str(directory / "outputs"),
+            "GITHUB_STEP_SUMMARY": str(directory / "summary"),
         }
 
     def run_action(self, **inputs: str) -> "subprocess.CompletedProcess[str]":
@@ -78,7 +78,7 @@ class FakeRunner:
             known[f"inputs.{name}"] = _evaluate(str(given), known)
         (step,) = action["runs"]["steps"]
         own = {name: _evaluate(text, known) for name, text in step["env"].items()}
-        return run_shell(step["run"], self.folder, self._environment | own)
+        return run_shell(step["run"], self.directory, self._environment | own)
 
     def run_job(self, job: Mapping[str, Any]) -> "subprocess.CompletedProcess[str]":
         """Run the shell steps of a job, and our action; of other actions only the names are kept."""
@@ -87,17 +87,17 @@ class FakeRunner:
         for step in job["steps"]:
             if "run" in step:
                 own = {name: _evaluate(text, known) for name, text in step.get("env", {}).items()}
-                ran = run_shell(step["run"], self.folder, self._environment | own)
+                ran = run_shell(step["run"], self.directory, self._environment | own)
             elif "quorumseal" in step["uses"]:
                 ran = self.run_action(**step["with"])
                 made = (line.split("=", 1) for line in self.read("outputs").splitlines())
                 known |= {f"steps.{step['id']}.outputs.{name}": value for name, value in made}
             else:
                 if "pypi-publish" in step["uses"]:  # it leaves its attestations beside the packages
-                    packages = self.folder / step["with"]["packages-dir"]
+                    packages = self.directory / step["with"]["packages-dir"]
                     packages.mkdir(exist_ok=True)
                     (packages / "widget.whl.publish.attestation").touch()
-                with (self.folder / "did").open("a") as file:
+                with (self.directory / "did").open("a") as file:
                     file.write(step["uses"].partition("@")[0] + "\n")
             if ran and ran.returncode:
                 break
@@ -106,7 +106,7 @@ class FakeRunner:
 
     def read(self, name: str) -> str:
         """Return the job's outputs or its summary."""
-        file = self.folder / name
+        file = self.directory / name
         return file.read_text() if file.exists() else ""
 
 
@@ -138,7 +138,7 @@ class _Site(QuietHandler, SimpleHTTPRequestHandler):
 
 
 @contextmanager
-def serve(folder: Path) -> Iterator[str]:
-    """Serve a folder on loopback until the block ends; yield its address."""
-    with http_server(partial(_Site, directory=folder)) as address:
+def serve(directory: Path) -> Iterator[str]:
+    """Serve a directory on loopback until the block ends; yield its address."""
+    with http_server(partial(_Site, directory=directory)) as address:
         yield address

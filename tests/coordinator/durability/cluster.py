@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Real ``coordinator run`` processes on one database, and the people of ``office`` who call them."""
+"""Real ``coordinator run`` processes on one database, and the people of ``org`` who call them."""
 
 import shutil
 import socket
@@ -21,7 +21,7 @@ from tests.harness.database_org import eventually
 from tests.harness.documents import DAY, request, subject
 from tests.harness.grpc_org import now
 from tests.harness.keys import secret
-from tests.harness.operator_cli import FOLDER, set_up_founded, settings
+from tests.harness.operator_cli import DIRECTORY, set_up_founded, settings
 from tests.harness.process_org import ProcessOrg
 
 UNREACHABLE: Final = "coordinator.unreachable"
@@ -36,13 +36,13 @@ class CoordinatorCluster:
         self.addresses = {each: self._reserve_address() for each in machines}
         self.processes: dict[str, subprocess.Popen[str]] = {}
         with chdir(team.machine("operator")):
-            self.office = set_up_founded(f"--database {database}")
+            self.org = set_up_founded(f"--database {database}")
             self._certificate = settings().tls_certificate.read_bytes()
             for machine, address in self.addresses.items():
-                copy = shutil.copytree(FOLDER, team.machine(machine) / FOLDER)
+                copy = shutil.copytree(DIRECTORY, team.machine(machine) / DIRECTORY)
                 change_setting(DataDirectory(path=copy), "listen", address)
         self._laptops = AgentFactory(team.machine("laptops"), stack)
-        self._laptops.link.office = self.office
+        self._laptops.link.org = self.org
 
     def _reserve_address(self) -> str:
         """A socket that is bound and does not listen keeps others off the port between two coordinators."""
@@ -76,16 +76,16 @@ class CoordinatorCluster:
 
     def draft(self, version: str, lasts: timedelta = DAY) -> Request:
         notes, artifacts = RequestNotes(deadline=now() + lasts), (subject(content=version.encode()),)
-        policy = self.office.state.policy
+        policy = self.org.state.policy
         return request("rita", policy, now(), version=version, notes=notes.to_json(), artifacts=artifacts)
 
 
 def is_acknowledged(link: Transport, envelope: Envelope) -> bool:
-    """No answer is no failure, but a refusal is: also of a statement that was sent before."""
+    """No answer is no failure, but an error is: also of a statement that was sent before."""
     try:
         link.submit(envelope, ())
-    except QuorumsealError as refusal:
-        if refusal.code != UNREACHABLE:
+    except QuorumsealError as error:
+        if error.code != UNREACHABLE:
             raise
         return False
     return True

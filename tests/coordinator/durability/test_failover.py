@@ -22,7 +22,7 @@ from quorumseal.frozen import replace
 from tests.harness.cluster import Cluster, running_cluster, running_pooler
 from tests.harness.database_org import DatabaseOrg, eventually, refuses
 from tests.harness.keys import key
-from tests.harness.operator_cli import FOLDER, set_up_founded, settings, type_in
+from tests.harness.operator_cli import DIRECTORY, set_up_founded, settings, type_in
 
 pytestmark = pytest.mark.slow
 CANCEL_WAITS = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
@@ -40,22 +40,22 @@ def cluster() -> Iterator[Cluster]:
 def replicated(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[DatabaseOrg]:
     """A coordinator on the cluster.  No witness calls it unless the test says so."""
     monkeypatch.setattr("coordinator.writer.writer._TICK_SECONDS", 0.05)
-    desk = DatabaseOrg(cluster.url, tmp_path)
-    yield desk
-    desk.stop()
+    db_org = DatabaseOrg(cluster.url, tmp_path)
+    yield db_org
+    db_org.stop()
 
 
-def keep_only(survivor: str, desk: DatabaseOrg, cluster: Cluster) -> None:
+def keep_only(survivor: str, db_org: DatabaseOrg, cluster: Cluster) -> None:
     """Leave one process that knows the log: the writer, or a standby that has never served.
 
     The standby stays one because another session takes the writer's lock until the server stops.
     """
-    desk.writer.run(lambda _: None).result()
+    db_org.writer.run(lambda _: None).result()
     if survivor == "standby":
-        desk.writer.close()
+        db_org.writer.close()
         cluster.hold_lock(WRITER_LOCK)
-        desk.writer = desk.start(has_mark=False)
-        assert not desk.writer.is_serving
+        db_org.writer = db_org.start(has_mark=False)
+        assert not db_org.writer.is_serving
 
 
 def wait_until_it_serves(writer: Writer) -> None:
@@ -280,13 +280,13 @@ def test_a_coordinator_that_refuses_to_start_shares_its_proof_of_a_loss(
 ) -> None:
     """Otherwise, a standby that has seen less would continue the shortened log."""
     monkeypatch.chdir(tmp_path)
-    desk = DatabaseOrg(cluster.url, tmp_path)
+    db_org = DatabaseOrg(cluster.url, tmp_path)
     backup = cluster.take_base_backup()
-    desk.release()
-    desk.stop()
+    db_org.release()
+    db_org.stop()
     cluster.recover_to(backup)
     set_up_founded()
-    own = replace(settings(), database=cluster.url, high_water_mark=desk.mark)
+    own = replace(settings(), database=cluster.url, high_water_mark=db_org.mark)
 
     with refuses("log.rewound"), running(own):
         pass
@@ -308,12 +308,12 @@ def test_a_dump_that_is_restored_into_the_same_database_waits_for_the_witnesses(
 
 
 @on_postgresql
-def test_a_full_vacuum_is_not_a_restore(desk: DatabaseOrg) -> None:
-    desk.stop()
-    with psycopg.connect(desk.database, autocommit=True) as admin:
+def test_a_full_vacuum_is_not_a_restore(db_org: DatabaseOrg) -> None:
+    db_org.stop()
+    with psycopg.connect(db_org.database, autocommit=True) as admin:
         admin.execute("VACUUM FULL identity")
-    desk.restart()
-    desk.release()
+    db_org.restart()
+    db_org.release()
 
 
 def test_a_writer_stops_when_a_standby_proves_that_entries_are_missing(
@@ -339,26 +339,26 @@ def test_a_writer_stops_when_a_standby_proves_that_entries_are_missing(
 
 
 @on_postgresql
-def test_a_database_at_another_host_name_waits_for_its_witnesses(desk: DatabaseOrg) -> None:
-    with closing(Storage(desk.database.replace("127.0.0.1", "localhost"), "acme")) as renamed:
-        assert "restored or moved" in str(find_rewind(renamed, desk.mark))
+def test_a_database_at_another_host_name_waits_for_its_witnesses(db_org: DatabaseOrg) -> None:
+    with closing(Storage(db_org.database.replace("127.0.0.1", "localhost"), "acme")) as renamed:
+        assert "restored or moved" in str(find_rewind(renamed, db_org.mark))
 
 
 @on_postgresql
 def test_a_writer_whose_lock_is_gone_cannot_write_before_it_notices(
-    desk: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
+    db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("coordinator.writer.writer._TICK_SECONDS", 1000)
     monkeypatch.setattr("coordinator.storage.writer_lock._RENEW_SECONDS", 1000)
-    desk.release()
-    with psycopg.connect(desk.database, autocommit=True) as admin:
+    db_org.release()
+    with psycopg.connect(db_org.database, autocommit=True) as admin:
         admin.execute(
             "SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity"
             " WHERE datname = current_database() AND application_name LIKE 'quorumseal on %'"
         )
-    assert desk.writer.is_serving
+    assert db_org.writer.is_serving
     with refuses("coordinator.standby"):
-        desk.ask(version="2.0")
+        db_org.ask(version="2.0")
 
 
 @contextmanager
@@ -393,15 +393,15 @@ def test_a_standby_takes_over_and_releases_behind_a_transaction_pooler(
     postgresql_url: str, tmp_path: Path
 ) -> None:
     with behind_pooler(postgresql_url, "transaction") as pooled, ExitStack() as stack:
-        desk = DatabaseOrg(pooled, tmp_path)
-        stack.callback(desk.stop)
-        standby = desk.start(has_mark=False)
-        desk.release()
-        desk.writer.close()
+        db_org = DatabaseOrg(pooled, tmp_path)
+        stack.callback(db_org.stop)
+        standby = db_org.start(has_mark=False)
+        db_org.release()
+        db_org.writer.close()
         wait_until_it_serves(standby)
-        desk.writer = standby
-        desk.release("2.0")
-        desk.check_stored()
+        db_org.writer = standby
+        db_org.release("2.0")
+        db_org.check_stored()
 
 
 def test_no_coordinator_exits_when_its_sessions_end_behind_a_pooler(postgresql_url: str) -> None:
@@ -419,7 +419,7 @@ def test_no_coordinator_exits_when_its_sessions_end_behind_a_pooler(postgresql_u
 
 def test_a_former_writer_stops_reporting_its_last_failure_to_publish(postgresql_url: str) -> None:
     set_up_founded(f"--database {postgresql_url}")
-    (FOLDER / "published").write_text("A file is in the folder's place.")
+    (DIRECTORY / "published").write_text("A file is in the directory's place.")
     with running(settings()) as coordinator, running_writers(postgresql_url, 1) as (standby,):
         eventually(lambda: coordinator.health().faults)
         coordinator.writer.close()

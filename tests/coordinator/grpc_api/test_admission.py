@@ -21,7 +21,7 @@ from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.coordinator.grpc_api.test_dispatch import open_silent_calls
 from tests.harness.database_org import eventually
 from tests.harness.documents import sign
-from tests.harness.grpc_org import GrpcOrg, ask_raw, enrolment_of, refusal_of, token_of
+from tests.harness.grpc_org import GrpcOrg, ask_raw, enrollment_of, error_of, token_of
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.keys import secret
 
@@ -43,13 +43,13 @@ def wait_for_log(served: GrpcOrg) -> bytes:
 def test_an_oversized_statement_is_refused_before_it_reaches_the_writer(served: GrpcOrg) -> None:
     statement = write_envelope(sign_payload(bytes(MAX_STATEMENT_BYTES), secret("rita")))
     message = wire.StartRequest(statement=statement).SerializeToString()
-    assert refusal_of(ask_raw, served, "Start", message).code == "limit.size"
+    assert error_of(ask_raw, served, "Start", message).code == "limit.size"
     assert not served.state.open
 
 
 def test_a_bundle_is_looked_up_only_by_a_well_formed_digest(served: GrpcOrg) -> None:
     message = wire.GetPublishedRequest(request="\0").SerializeToString()
-    assert refusal_of(ask_raw, served, "GetPublished", message).code == "format.malformed"
+    assert error_of(ask_raw, served, "GetPublished", message).code == "format.malformed"
 
 
 @pytest.mark.parametrize("seconds", [-1, MAX_WAIT_SECONDS + 1, float("nan")])
@@ -58,7 +58,7 @@ def test_a_call_with_an_invalid_waiting_time_does_not_reach_its_add_on(
 ) -> None:
     handler = served.handlers["echo"] = Mock(return_value=b"")
     message = wire.CallAddOnRequest(add_on="echo", wait_seconds=seconds).SerializeToString()
-    assert refusal_of(ask_raw, served, "CallAddOn", message).code == "message.malformed"
+    assert error_of(ask_raw, served, "CallAddOn", message).code == "message.malformed"
     handler.assert_not_called()
 
 
@@ -69,19 +69,19 @@ def test_a_call_without_a_message_is_refused_as_malformed(served: GrpcOrg) -> No
 
 @pytest.mark.parametrize(("method", "code"), [("Start", "coordinator.not_founded"), ("Cosign", "log.proof")])
 def test_a_founder_can_log_nothing_before_the_founding(unfounded: GrpcOrg, method: str, code: str) -> None:
-    invitation, office = unfounded.invite("dan"), InMemoryOrg()
-    unfounded.link(invitation.key).enroll(enrolment_of("dan", invitation.key))
+    invitation, org = unfounded.invite("dan"), InMemoryOrg()
+    unfounded.link(invitation.key).enroll(enrollment_of("dan", invitation.key))
     messages = {
-        "Start": wire.StartRequest(statement=write_envelope(sign(office.draft("dan"), "dan"))),
-        "Cosign": wire.CosignRequest(note=office.cosignature("alice")),
+        "Start": wire.StartRequest(statement=write_envelope(sign(org.draft("dan"), "dan"))),
+        "Cosign": wire.CosignRequest(note=org.cosignature("alice")),
     }
-    assert refusal_of(ask_raw, unfounded, method, messages[method].SerializeToString()).code == code
+    assert error_of(ask_raw, unfounded, method, messages[method].SerializeToString()).code == code
     assert unfounded.writer.head is None
 
 
 def test_no_job_is_admitted_before_the_founding(unfounded: GrpcOrg) -> None:
     admit = unfounded.job_admission = AsyncMock()
-    assert refusal_of(ask_raw, unfounded, "StartForJob", b"").code == "job.closed"
+    assert error_of(ask_raw, unfounded, "StartForJob", b"").code == "job.closed"
     admit.assert_not_called()
 
 
@@ -90,7 +90,7 @@ def test_a_job_whose_version_is_too_old_is_not_admitted(
 ) -> None:
     admit = served.job_admission = AsyncMock()
     monkeypatch.setattr("coordinator.grpc_api.authentication.MIN_MAJOR_VERSION", 2)
-    assert refusal_of(ask_raw, served, "StartForJob", b"").code == "caller.version"
+    assert error_of(ask_raw, served, "StartForJob", b"").code == "caller.version"
     admit.assert_not_called()
 
 
@@ -98,7 +98,7 @@ def test_all_members_together_cannot_exceed_the_limit_on_calls(tmp_path: Path) -
     with GrpcOrg(str(tmp_path / "database"), calls=2, drain_seconds=0) as served:
         silent = [open_silent_calls(served, 1, token_of(name)) for name in ("alice", "bob")]
         eventually(lambda: served.api.calls_in_progress == len(silent))
-        assert refusal_of(ask_raw, served, "GetPolicy", b"", token_of("dan")).code == "coordinator.busy"
+        assert error_of(ask_raw, served, "GetPolicy", b"", token_of("dan")).code == "coordinator.busy"
 
 
 @pytest.mark.parametrize("name", ["dan", "carol"], ids=["signer", "root member"])
@@ -108,13 +108,13 @@ def test_a_caller_who_is_blocked_while_their_call_waits_gets_no_answer(served: G
         answer = pool.submit(ask_raw, served, "ReadLog", wait_for_log(served), token_of(name))
         eventually(lambda: served.api._answers.pages._waiting)
         served.block(name, "bob")  # This entry completes the block, and it also wakes the call.
-        assert refusal_of(answer.result).code == "caller.unknown"
+        assert error_of(answer.result).code == "caller.unknown"
 
 
 def test_a_coordinator_that_no_longer_writes_does_not_answer_from_its_memory(served: GrpcOrg) -> None:
     assert ask_raw(served, "GetPolicy", b"")
     served.writer.close()
-    assert refusal_of(ask_raw, served, "GetPolicy", b"").code == "coordinator.standby"
+    assert error_of(ask_raw, served, "GetPolicy", b"").code == "coordinator.standby"
 
 
 @pytest.mark.slow
@@ -129,18 +129,18 @@ def test_a_waiting_call_is_refused_once_the_coordinator_no_longer_writes(
         answer = pool.submit(ask_raw, served, method, message)
         eventually(lambda: served.api.calls_in_progress)
         served.writer.close()
-        assert refusal_of(answer.result).code == "coordinator.standby"
+        assert error_of(answer.result).code == "coordinator.standby"
 
 
 def test_an_unknown_caller_is_told_to_retry_if_the_coordinator_stops_during_their_delay(
     tmp_path: Path,
 ) -> None:
-    """The caller may be a new member whom the next coordinator knows, so the refusal must not be final."""
+    """The caller may be a new member whom the next coordinator knows, so the error must not be final."""
     with GrpcOrg(str(tmp_path / "database"), stranger_seconds=600) as served, ThreadPoolExecutor() as pool:
         answer = pool.submit(ask_raw, served, "GetPolicy", b"", token_of("erin"))
         eventually(lambda: served.api._calls._delayed)
         served.api.close()
-        assert refusal_of(answer.result).code == "coordinator.closing"
+        assert error_of(answer.result).code == "coordinator.closing"
 
 
 @pytest.mark.parametrize("error", [QuorumsealError("key.blocked"), grpc.aio.InternalError()])

@@ -11,14 +11,14 @@ from quorumseal.wire.grpc_client import connect
 from quorumseal.wire.invitations import SERVER_NAME
 from tests.harness.database_org import eventually
 from tests.harness.documents import sign
-from tests.harness.grpc_org import TLS, GrpcOrg, refusal_of
+from tests.harness.grpc_org import TLS, GrpcOrg, error_of
 from tests.harness.keys import secret
 
 
 @pytest.mark.slow
 def test_a_standby_sends_callers_on_and_serves_them_after_the_other_has_stopped(postgresql_url: str) -> None:
     with GrpcOrg(postgresql_url) as first, GrpcOrg(postgresql_url, founded=False) as standby:
-        assert refusal_of(standby.link("dan").get_pending).facts["cause"] == "coordinator.standby"
+        assert error_of(standby.link("dan").get_pending).facts["cause"] == "coordinator.standby"
         link = standby.link("rita", address=f"{standby.address},{first.address}", patience=60)
         link.submit(sign(first.draft(), "rita"), ())
         size = first.state.size
@@ -37,7 +37,7 @@ def test_a_stop_ends_the_calls_that_wait(served: GrpcOrg) -> None:
         page = pool.submit(link.read_log, state.policy.log.origin, state.size, wait_seconds=60)
         eventually(lambda: served.api.calls_in_progress)
         served.api.close()
-        assert refusal_of(page.result).facts["cause"] == "coordinator.closing"
+        assert error_of(page.result).facts["cause"] == "coordinator.closing"
     assert not served.api.is_alive
 
 
@@ -50,9 +50,9 @@ def test_a_port_is_not_shared_and_a_renewed_certificate_is_shown(served: GrpcOrg
             served.writer, published, listen=listen, tls=lambda: (shown[0].certificate, shown[0].key)
         )
 
-    assert "Another program listens" in str(refusal_of(server(served.address).start))
+    assert "Another program listens" in str(error_of(server(served.address).start))
     with closing(server("127.0.0.1:0")) as api:
         address, shown[0] = f"127.0.0.1:{api.start()}", make_self_signed([SERVER_NAME])
         with closing(connect(address, shown[0].certificate, "acme", secret("dan/witness"))) as link:
             assert link.read_log(None, 0).entries
-        assert refusal_of(served.link("dan", address=address).get_pending).facts["cause"] == "certificate"
+        assert error_of(served.link("dan", address=address).get_pending).facts["cause"] == "certificate"

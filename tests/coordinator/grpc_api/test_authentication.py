@@ -8,22 +8,22 @@ import pytest
 
 from coordinator.grpc_api.authentication import Authenticator, network_of
 from quorumseal.wire.auth_tokens import CALL_HEADER, AuthToken
-from tests.harness.grpc_org import METHODS, GrpcOrg, ask_raw, now, refusal_of, token_of
+from tests.harness.grpc_org import METHODS, GrpcOrg, ask_raw, error_of, now, token_of
 from tests.harness.keys import key, secret
 from tests.kernel.results import OK, answer
 
 
 @pytest.mark.slow
-def test_no_call_is_anonymous_and_an_invitation_only_enrols(served: GrpcOrg) -> None:
-    codes = {each: refusal_of(ask_raw, served, each, b"", ()).code for each in METHODS}
+def test_no_call_is_anonymous_and_an_invitation_only_enrolls(served: GrpcOrg) -> None:
+    codes = {each: error_of(ask_raw, served, each, b"", ()).code for each in METHODS}
     assert codes == dict.fromkeys(METHODS, "caller.token") | {"StartForJob": "job.closed"}
     token = ((CALL_HEADER, str(AuthToken.make("acme", served.invite("erin").key, at=now()))),)
     others = [each for each in METHODS if each not in ("GetInvitation", "Enroll", "StartForJob")]
-    assert {refusal_of(ask_raw, served, each, b"", token).code for each in others} == {"caller.not_allowed"}
-    assert refusal_of(ask_raw, served, "StartForJob", b"", token).code == "job.closed"
+    assert {error_of(ask_raw, served, each, b"", token).code for each in others} == {"caller.not_allowed"}
+    assert error_of(ask_raw, served, "StartForJob", b"", token).code == "job.closed"
 
 
-def test_a_token_opens_the_door_only_for_its_key_organisation_and_hour(served: GrpcOrg) -> None:
+def test_a_token_opens_the_door_only_for_its_key_organization_and_hour(served: GrpcOrg) -> None:
     true, other = (AuthToken.make("acme", secret(f"{each}/witness"), at=now()) for each in ("dan", "mallory"))
     forged = AuthToken(key=true.key, expires=true.expires, signature=other.signature)
     cases = [
@@ -35,9 +35,9 @@ def test_a_token_opens_the_door_only_for_its_key_organisation_and_hour(served: G
         (token_of("dan", at=now() + timedelta(minutes=11)), "caller.clock"),
         (token_of("dan") * 2, "caller.token"),
     ]
-    refusals = [refusal_of(ask_raw, served, "GetPolicy", b"", token) for token, _ in cases]
-    assert [each.code for each in refusals] == [code for _, code in cases]
-    assert {each.facts["status"] for each in refusals} == {"UNAUTHENTICATED"}
+    errors = [error_of(ask_raw, served, "GetPolicy", b"", token) for token, _ in cases]
+    assert [each.code for each in errors] == [code for _, code in cases]
+    assert {each.facts["status"] for each in errors} == {"UNAUTHENTICATED"}
 
 
 def test_nothing_older_than_tls_1_3_is_spoken(served: GrpcOrg) -> None:

@@ -22,7 +22,7 @@ from quorumseal.wire.messages import SERVICE, write_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.database_org import eventually
 from tests.harness.documents import sign
-from tests.harness.grpc_org import METHODS, GrpcOrg, ask_raw, refusal_of, token_of
+from tests.harness.grpc_org import METHODS, GrpcOrg, ask_raw, error_of, token_of
 
 
 def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str], ...]) -> list[Any]:
@@ -61,7 +61,7 @@ def open_silent_calls(served: GrpcOrg, number: int, token: tuple[tuple[str, str]
 )
 def test_a_malformed_message_is_refused(served: GrpcOrg, method: str, message: Any, code: str) -> None:
     data = message if isinstance(message, bytes) else message.SerializeToString()
-    assert refusal_of(ask_raw, served, method, data).code == code
+    assert error_of(ask_raw, served, method, data).code == code
 
 
 @pytest.mark.slow
@@ -82,8 +82,8 @@ def test_damaged_messages_at_every_call_meet_no_defect_and_change_nothing(served
         damaged[chance.randrange(len(whole))] ^= chance.randrange(1, 256)
         try:
             ask_raw(served, method, bytes(damaged))
-        except QuorumsealError as refusal:
-            assert refusal.code not in ("", "coordinator.defect"), method  # noqa: PT017 - some are answered
+        except QuorumsealError as error:
+            assert error.code not in ("", "coordinator.defect"), method  # noqa: PT017 - some are answered
     assert served.state.size == size
 
 
@@ -91,15 +91,15 @@ def test_a_defect_reveals_nothing_and_the_running_log_repeats_nothing_sent(
     served: GrpcOrg, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     caplog.set_level(logging.INFO)
-    refusal_of(
+    error_of(
         ask_raw, served, "GetAttachment", wire.GetAttachmentRequest(digests=["hunter2"]).SerializeToString()
     )
-    refusal_of(served.link("mallory").get_pending)
+    error_of(served.link("mallory").get_pending)
     assert [each.getMessage() for each in caplog.records] == ["refused a call"]
     assert "hunter2" not in repr(vars(caplog.records[0]))
     monkeypatch.setattr(served.writer.reader, "find_page", lambda *_: Path("/secret/place").read_bytes())
-    refusal = refusal_of(served.link("dan").read_log, None, 0)
-    assert (refusal.code, refusal.facts) == ("coordinator.defect", {})
+    error = error_of(served.link("dan").read_log, None, 0)
+    assert (error.code, error.facts) == ("coordinator.defect", {})
 
 
 @pytest.mark.slow
@@ -107,7 +107,7 @@ def test_a_member_who_sends_only_headers_uses_up_their_own_calls_alone(tmp_path:
     with GrpcOrg(str(tmp_path / "database"), calls=16 * 6) as served:
         silent = open_silent_calls(served, 6, token_of("dan"))
         eventually(lambda: served.api.calls_in_progress == 6)
-        assert refusal_of(ask_raw, served, "GetPolicy", b"").code == "coordinator.busy"
+        assert error_of(ask_raw, served, "GetPolicy", b"").code == "coordinator.busy"
         served.approve(served.ask())
         for each in silent:
             each.cancel()
@@ -129,7 +129,7 @@ def test_more_strangers_than_there_are_calls_keep_no_member_out(tmp_path: Path) 
             strangers.extend(open_silent_calls(served, 8, ()))
             eventually(lambda: sum(not each.done() for each in strangers) == 8)
         served.approve(served.ask())
-        assert sum(not each.done() for each in strangers) == 8, "those wait for their refusal"
+        assert sum(not each.done() for each in strangers) == 8, "those wait for their error"
 
 
 @pytest.mark.slow

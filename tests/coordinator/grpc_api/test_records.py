@@ -6,7 +6,7 @@ from google.protobuf.descriptor import Descriptor
 from quorumseal.frozen import Frozen
 from quorumseal.record.record import ReleaseRecord
 from quorumseal.wire.v1 import coordinator_pb2 as wire
-from tests.harness.grpc_org import GrpcOrg, ask_raw, refusal_of
+from tests.harness.grpc_org import GrpcOrg, ask_raw, error_of
 
 
 def shape_of_value(kind: Any) -> object:
@@ -27,7 +27,7 @@ def test_the_message_has_the_fields_that_json_prints() -> None:
 
 def test_a_record_says_who_has_signed_and_who_is_missing(served: GrpcOrg) -> None:
     asked = wire.GetRecordRequest(product="widget", version="1.0").SerializeToString()
-    assert refusal_of(ask_raw, served, "GetRecord", asked).facts == {"status": "NOT_FOUND"}
+    assert error_of(ask_raw, served, "GetRecord", asked).facts == {"status": "NOT_FOUND"}
     served.approve(served.ask(), "alice")
     record = wire.GetRecordResponse.FromString(ask_raw(served, "GetRecord", asked)).record
     seats = [([one.who for one in each.signed], [*each.awaits]) for each in record.requests[0].seats]

@@ -16,7 +16,7 @@ from quorumseal.wire.messages import read_envelope
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from tests.harness.database_org import eventually
 from tests.harness.documents import names, sign
-from tests.harness.grpc_org import GrpcOrg, ask_raw, now, refusal_of
+from tests.harness.grpc_org import GrpcOrg, ask_raw, error_of, now
 
 
 def attached(size: int, filling: bytes = b"x") -> Attachment:
@@ -30,7 +30,7 @@ def evidence(*files: Attachment) -> tuple[Evidence, ...]:
 def test_a_release_goes_from_its_request_to_its_bundle(database_url: str) -> None:
     with GrpcOrg(database_url) as served:
         asked, dan = served.approve(served.ask()), served.link("dan")
-        assert refusal_of(dan.get_published, asked.digest).code == "status.missing"
+        assert error_of(dan.get_published, asked.digest).code == "status.missing"
         served.witness()
         published = dan.get_published(asked.digest)
         assert published.bundle_name == "widget@1.0.quorumseal.json"
@@ -47,10 +47,10 @@ def test_a_statement_may_come_again_and_by_a_colleague(served: GrpcOrg) -> None:
     assert (served.state.size, len(served.state.open)) == (size, 1)
 
 
-def test_a_refusal_of_the_rules_arrives_with_its_facts(served: GrpcOrg) -> None:
+def test_a_error_of_the_rules_arrives_with_its_facts(served: GrpcOrg) -> None:
     served.ask()
-    refusal = refusal_of(served.ask)
-    assert (refusal.code, refusal.facts) == ("request.open_exists", {"release": "widget@1.0"})
+    error = error_of(served.ask)
+    assert (error.code, error.facts) == ("request.open_exists", {"release": "widget@1.0"})
 
 
 REASON, OTHER, LONG = attached(40), attached(40, b"y"), attached(MAX_TEXT_BYTES + 1)
@@ -76,7 +76,7 @@ def test_a_statement_with_the_wrong_attachments_leaves_nothing(
     code: str,
 ) -> None:
     rita, draft = served.link("rita"), served.draft(reason=reason.digest, evidence=evidence(*files))
-    assert refusal_of(rita.submit, sign(draft, "rita"), sent).code == code
+    assert error_of(rita.submit, sign(draft, "rita"), sent).code == code
     assert not served.state.open
     assert not rita.get_attachments([each.digest for each in sent])
 
@@ -99,7 +99,7 @@ def test_a_quota_is_one_signers_own_and_stops_no_veto(tmp_path: Path) -> None:
 
         ask("1", "carol")
         ask("2", "carol")
-        assert refusal_of(ask, "3", "carol").code == "attachment.quota"
+        assert error_of(ask, "3", "carol").code == "attachment.quota"
         ask("3", "rita")
         asked, notes = (
             [*served.state.open.values()][-1].request,

@@ -17,48 +17,48 @@ on_sqlite = pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 
 
 @pytest.fixture
-def backup(desk: DatabaseOrg, tmp_path: Path) -> Path:
-    desk.release()
-    assert write_backup(desk.database, tmp_path / "backup", "acme") == desk.head
+def backup(db_org: DatabaseOrg, tmp_path: Path) -> Path:
+    db_org.release()
+    assert write_backup(db_org.database, tmp_path / "backup", "acme") == db_org.head
     return tmp_path / "backup"
 
 
 def test_a_backup_of_either_database_is_one_file_for_its_owner_and_comes_back_as_a_file(
-    desk: DatabaseOrg, backup: Path, tmp_path: Path
+    db_org: DatabaseOrg, backup: Path, tmp_path: Path
 ) -> None:
     assert [each.stat().st_mode & 0o777 for each in tmp_path.glob("*backup*")] == [0o600]
-    assert examine_backup(backup, None) == ("acme", desk.head)
-    assert restore_backup(str(tmp_path / "new.db"), backup, "acme") == (desk.head, None)
+    assert examine_backup(backup, None) == ("acme", db_org.head)
+    assert restore_backup(str(tmp_path / "new.db"), backup, "acme") == (db_org.head, None)
     _, former = restore_backup(str(tmp_path / "new.db"), backup, "acme")
     assert former == f"{tmp_path}/new.db.before-1"
     with refuses("backup.unusable", "already"):
-        write_backup(desk.database, backup, "acme")
+        write_backup(db_org.database, backup, "acme")
 
 
 @pytest.mark.slow
 @on_sqlite
-def test_a_backup_takes_a_log_to_postgresql(desk: DatabaseOrg, backup: Path, postgresql_url: str) -> None:
-    assert restore_backup(postgresql_url, backup, "acme") == (desk.head, None)
+def test_a_backup_takes_a_log_to_postgresql(db_org: DatabaseOrg, backup: Path, postgresql_url: str) -> None:
+    assert restore_backup(postgresql_url, backup, "acme") == (db_org.head, None)
     assert restore_backup(postgresql_url, backup, "acme")[1] == "schema before_1 of the database"
     with closing(Storage(postgresql_url, "acme")) as storage, storage.reading() as transaction:
-        assert load_head(transaction) == desk.head
+        assert load_head(transaction) == db_org.head
 
 
-def test_nothing_is_restored_beneath_a_running_coordinator(desk: DatabaseOrg, backup: Path) -> None:
+def test_nothing_is_restored_beneath_a_running_coordinator(db_org: DatabaseOrg, backup: Path) -> None:
     with refuses("coordinator.running"):
-        restore_backup(desk.database, backup, "acme")
-    desk.release("2.0")
+        restore_backup(db_org.database, backup, "acme")
+    db_org.release("2.0")
 
 
 @on_sqlite
-def test_a_damaged_database_is_replaced_and_another_organisations_is_not(
+def test_a_damaged_database_is_replaced_and_another_organizations_is_not(
     backup: Path, tmp_path: Path
 ) -> None:
     (tmp_path / "damaged.db").write_bytes(b"damaged" * 1000)
     restore_backup(str(tmp_path / "damaged.db"), backup, "acme")
     Storage(str(tmp_path / "zebra.db"), "zebra", create=True).close()
     for organisation in ("acme", "zebra"):
-        with refuses("coordinator.other_organisation"):
+        with refuses("coordinator.other_organization"):
             restore_backup(str(tmp_path / "zebra.db"), backup, organisation)
 
 
@@ -84,12 +84,12 @@ def change(statement: str) -> Callable[[Path], object]:
     ],
 )
 def test_a_bad_backup_replaces_nothing(
-    desk: DatabaseOrg, backup: Path, harm: Callable[[Path], object], code: str, tmp_path: Path
+    db_org: DatabaseOrg, backup: Path, harm: Callable[[Path], object], code: str, tmp_path: Path
 ) -> None:
-    desk.stop()
+    db_org.stop()
     harm(backup)
     with refuses(code):
-        restore_backup(desk.database, backup, "acme")
+        restore_backup(db_org.database, backup, "acme")
     assert not [*tmp_path.glob(".*")]
-    desk.restart()
-    desk.check_stored()
+    db_org.restart()
+    db_org.check_stored()

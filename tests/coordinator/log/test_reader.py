@@ -11,13 +11,13 @@ from tests.harness.in_memory_org import witnessed_log
 FIRST, SECOND = "log.acme.example/1", "log.acme.example/2"
 
 
-def test_the_tail_comes_from_memory_as_the_database_would_give_it(desk: DatabaseOrg) -> None:
-    desk.release()
-    cold = LogReader(desk.writer.storage)
-    cold.follow(desk.head)
-    entries = [each.entry.data for each in desk.store.entries]
+def test_the_tail_comes_from_memory_as_the_database_would_give_it(db_org: DatabaseOrg) -> None:
+    db_org.release()
+    cold = LogReader(db_org.writer.storage)
+    cold.follow(db_org.head)
+    entries = [each.entry.data for each in db_org.store.entries]
     for start in range(2, len(entries)):
-        page = desk.writer.reader.find_page(FIRST, start)
+        page = db_org.writer.reader.find_page(FIRST, start)
         assert cold.find_page(FIRST, start) is None
         assert page == cold.read_page(FIRST, start)
         assert page is not None
@@ -27,25 +27,25 @@ def test_the_tail_comes_from_memory_as_the_database_would_give_it(desk: Database
 
 @pytest.mark.parametrize(("limit", "value"), [("MAX_PAGE_ENTRIES", 2), ("MAX_PAGE_BYTES", 1500)])
 def test_pages_are_bounded_and_only_the_last_of_each_log_has_its_checkpoint(
-    desk: DatabaseOrg, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
+    db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch, limit: str, value: int
 ) -> None:
     monkeypatch.setattr(f"coordinator.log.reader.{limit}", value)
-    desk.release()
-    last = desk.checkpoint()
-    desk.change(log=witnessed_log(origin=SECOND))
-    desk.release("2.0")
-    desk.check_stored()
-    pages = desk.pages()
-    assert [page.checkpoint for page in pages if page.checkpoint] == [last, desk.checkpoint()]
+    db_org.release()
+    last = db_org.checkpoint()
+    db_org.change(log=witnessed_log(origin=SECOND))
+    db_org.release("2.0")
+    db_org.check_stored()
+    pages = db_org.pages()
+    assert [page.checkpoint for page in pages if page.checkpoint] == [last, db_org.checkpoint()]
     for page in pages:
         used = len(page.entries) if limit == "MAX_PAGE_ENTRIES" else sum(map(len, page.entries))
         assert used <= value or len(page.entries) == 1
 
 
-def test_whoever_is_ahead_gets_the_next_log_or_the_signed_end(desk: DatabaseOrg) -> None:
-    desk.change(log=witnessed_log(origin=SECOND))
-    following = desk.writer.reader.read_page(FIRST, 99)
+def test_whoever_is_ahead_gets_the_next_log_or_the_signed_end(db_org: DatabaseOrg) -> None:
+    db_org.change(log=witnessed_log(origin=SECOND))
+    following = db_org.writer.reader.read_page(FIRST, 99)
     assert (following.origin, following.start, len(following.entries)) == (SECOND, 0, 2)
     for origin in (SECOND, "log.acme.example/3"):
-        end = desk.writer.reader.read_page(origin, 99)
-        assert (end.origin, end.start, end.entries, end.checkpoint) == (SECOND, 2, (), desk.checkpoint())
+        end = db_org.writer.reader.read_page(origin, 99)
+        assert (end.origin, end.start, end.entries, end.checkpoint) == (SECOND, 2, (), db_org.checkpoint())

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A parcel fills a database only with what the rules take and the log's key has signed."""
+"""A transfer file fills a database only with what the rules take and the log's key has signed."""
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from coordinator.log.head import load_head
-from coordinator.log.recovery import import_log, organisation_in
+from coordinator.log.recovery import import_log, organization_in
 from coordinator.storage.storage import Storage
 from quorumseal.frozen import replace
 from quorumseal.rules.attachments import Attachment
@@ -29,11 +29,11 @@ def empty(database_url: str) -> Iterator[Storage]:
 @pytest.fixture
 def source(tmp_path: Path) -> DatabaseOrg:
     """Two logs, with a release in each."""
-    desk = DatabaseOrg(str(tmp_path / "source.db"), tmp_path)
-    desk.release()
-    desk.change(log=witnessed_log(origin="log.acme.example/2"))
-    desk.release("2.0")
-    return desk
+    db_org = DatabaseOrg(str(tmp_path / "source.db"), tmp_path)
+    db_org.release()
+    db_org.change(log=witnessed_log(origin="log.acme.example/2"))
+    db_org.release("2.0")
+    return db_org
 
 
 @pytest.fixture
@@ -47,9 +47,9 @@ def test_all_logs_and_attachments_come_back_and_again_changes_nothing(
     empty: Storage, source: DatabaseOrg, pages: list[LogPage], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("coordinator.log.recovery._ENTRIES_PER_WRITE", 3)
-    assert organisation_in([TEXT, *pages]) == "acme"
-    parcels: list[Sequence[Item]] = [pages[:1], [*pages, TEXT], pages, pages[:1]]
-    for items in parcels:
+    assert organization_in([TEXT, *pages]) == "acme"
+    transfers: list[Sequence[Item]] = [pages[:1], [*pages, TEXT], pages, pages[:1]]
+    for items in transfers:
         import_log(empty, items, at=source.now)
     with empty.reading() as transaction:
         assert load_head(transaction) == source.head
@@ -86,7 +86,7 @@ HARMS: dict[str, tuple[str, Callable[[LogPage, LogPage], list[LogPage]]]] = {
 @pytest.mark.slow
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 @pytest.mark.parametrize("harm", HARMS)
-def test_a_bad_parcel_leaves_nothing(
+def test_a_bad_transfer_leaves_nothing(
     empty: Storage, source: InMemoryOrg, pages: list[LogPage], harm: str
 ) -> None:
     code, change = HARMS[harm]
@@ -96,7 +96,7 @@ def test_a_bad_parcel_leaves_nothing(
         assert (transaction.size, transaction.attachments([TEXT.digest])) == (0, {})
 
 
-def test_another_organisations_log_is_refused(
+def test_another_organizations_log_is_refused(
     source: DatabaseOrg, pages: list[LogPage], tmp_path: Path
 ) -> None:
     with (

@@ -21,165 +21,167 @@ from tests.harness.keys import key, secret
 ORIGIN = "log.acme.example/1"
 
 
-def set_back(desk: DatabaseOrg, *, loses_mark: bool = False, in_place: bool = False) -> list[LogPage]:
+def set_back(db_org: DatabaseOrg, *, loses_mark: bool = False, in_place: bool = False) -> list[LogPage]:
     """Lose a release, and return a replica that has it.  A machine's snapshot comes back in place."""
-    backup = desk.mark.with_name("backup")
-    write_backup(desk.database, backup, "acme")
-    desk.release()
-    replica = desk.pages()
-    desk.stop()
-    restore(desk, backup)
+    backup = db_org.mark.with_name("backup")
+    write_backup(db_org.database, backup, "acme")
+    db_org.release()
+    replica = db_org.pages()
+    db_org.stop()
+    restore(db_org, backup)
     if loses_mark:
-        desk.mark.unlink()
+        db_org.mark.unlink()
     if in_place:
-        with closing(Storage(desk.database, "acme")) as storage, storage.writing() as transaction:
+        with closing(Storage(db_org.database, "acme")) as storage, storage.writing() as transaction:
             remember_location(transaction.connection)
-    desk.restart()
+    db_org.restart()
     return replica
 
 
-def restore(desk: DatabaseOrg, backup: Path) -> None:
-    with closing(Storage(desk.database, "acme")) as storage:
+def restore(db_org: DatabaseOrg, backup: Path) -> None:
+    with closing(Storage(db_org.database, "acme")) as storage:
         eventually(lambda: not storage.coordinators())
-    restore_backup(desk.database, backup, "acme")
+    restore_backup(db_org.database, backup, "acme")
 
 
-def hear_every_witness(desk: DatabaseOrg, size: int) -> None:
+def hear_every_witness(db_org: DatabaseOrg, size: int) -> None:
     with refuses("log.restored"):
-        desk.ask(version="2.0")
+        db_org.ask(version="2.0")
     for name in ("alice", "bob", "carol"):
-        desk.writer.hear(key(f"{name}/witness").id, ORIGIN, size)
+        db_org.writer.hear(key(f"{name}/witness").id, ORIGIN, size)
 
 
-def test_the_mark_stops_all_entries_until_the_lost_end_is_back(desk: DatabaseOrg) -> None:
-    replica = set_back(desk, in_place=True)
+def test_the_mark_stops_all_entries_until_the_lost_end_is_back(db_org: DatabaseOrg) -> None:
+    replica = set_back(db_org, in_place=True)
     with refuses("log.rewound", "it has 2 entries, and the high-water mark knows of 8"):
-        desk.ask(version="2.0")
-    assert "coordinator restore" in desk.writer.obstacles()[0].command
-    assert find_rewind(desk.writer.storage, desk.mark) is not None
-    import_log(desk.writer.storage, replica, at=desk.now)
-    hear_every_witness(desk, 8)
-    desk.release("2.0")
-    desk.check_stored()
+        db_org.ask(version="2.0")
+    assert "coordinator restore" in db_org.writer.obstacles()[0].command
+    assert find_rewind(db_org.writer.storage, db_org.mark) is not None
+    import_log(db_org.writer.storage, replica, at=db_org.now)
+    hear_every_witness(db_org, 8)
+    db_org.release("2.0")
+    db_org.check_stored()
 
 
-def test_not_even_time_writes_into_a_log_that_was_set_back(desk: DatabaseOrg) -> None:
-    set_back(desk)
-    desk.wait(2 * DAY)
-    assert desk.head.state.size == 2
+def test_not_even_time_writes_into_a_log_that_was_set_back(db_org: DatabaseOrg) -> None:
+    set_back(db_org)
+    db_org.wait(2 * DAY)
+    assert db_org.head.state.size == 2
 
 
-def test_a_member_shows_it_where_the_mark_was_lost_too_and_no_restart_forgets(desk: DatabaseOrg) -> None:
-    replica = set_back(desk, loses_mark=True, in_place=True)
+def test_a_member_shows_it_where_the_mark_was_lost_too_and_no_restart_forgets(db_org: DatabaseOrg) -> None:
+    replica = set_back(db_org, loses_mark=True, in_place=True)
     with refuses("log.rewound", "a member knows of 8"):
-        desk.writer.cosign(desk.checkpoint()).result()
-    desk.restart()
+        db_org.writer.cosign(db_org.checkpoint()).result()
+    db_org.restart()
     with refuses("log.rewound"):
-        desk.ask(version="2.0")
-    import_log(desk.writer.storage, replica, at=desk.now)
-    hear_every_witness(desk, 8)
-    desk.release("2.0")
+        db_org.ask(version="2.0")
+    import_log(db_org.writer.storage, replica, at=db_org.now)
+    hear_every_witness(db_org, 8)
+    db_org.release("2.0")
 
 
-def test_only_the_logs_own_key_can_stop_it(desk: DatabaseOrg) -> None:
-    earlier = desk.cosignature("bob")
-    desk.release()
-    desk.writer.cosign(earlier).result()
+def test_only_the_logs_own_key_can_stop_it(db_org: DatabaseOrg) -> None:
+    earlier = db_org.cosignature("bob")
+    db_org.release()
+    db_org.writer.cosign(earlier).result()
     with refuses("log.proof"):
-        desk.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 99, bytes(32)), secret("mallory"))).result()
-    desk.release("2.0")
+        db_org.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 99, bytes(32)), secret("mallory"))).result()
+    db_org.release("2.0")
 
 
-def test_a_second_history_ends_a_log_and_the_next_one_goes_on(desk: DatabaseOrg) -> None:
+def test_a_second_history_ends_a_log_and_the_next_one_goes_on(db_org: DatabaseOrg) -> None:
     with refuses("log.rewound", "two histories"):
-        desk.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 1, bytes(32)), secret("log"))).result()
+        db_org.writer.cosign(sign_checkpoint(Checkpoint(ORIGIN, 1, bytes(32)), secret("log"))).result()
     with refuses("log.rewound"):
-        desk.ask()
-    desk.change(log=witnessed_log(origin="log.acme.example/2"))
-    assert not desk.writer.obstacles()
-    desk.release()
+        db_org.ask()
+    db_org.change(log=witnessed_log(origin="log.acme.example/2"))
+    assert not db_org.writer.obstacles()
+    db_org.release()
 
 
-def test_a_log_that_was_lost_whole_is_not_begun_again(desk: DatabaseOrg, tmp_path: Path) -> None:
-    proposal = desk.propose(log=witnessed_log(origin="log.acme.example/2"))
-    write_backup(desk.database, tmp_path / "backup", "acme")
-    desk.adopt(proposal)
-    desk.stop()
-    restore(desk, tmp_path / "backup")
-    desk.restart()
+def test_a_log_that_was_lost_whole_is_not_begun_again(db_org: DatabaseOrg, tmp_path: Path) -> None:
+    proposal = db_org.propose(log=witnessed_log(origin="log.acme.example/2"))
+    write_backup(db_org.database, tmp_path / "backup", "acme")
+    db_org.adopt(proposal)
+    db_org.stop()
+    restore(db_org, tmp_path / "backup")
+    db_org.restart()
     with refuses("log.rewound", "lacks the log"):
-        desk.adopt(proposal)
+        db_org.adopt(proposal)
 
 
-def test_a_restored_database_without_its_mark_waits_while_a_witness_may_know_more(desk: DatabaseOrg) -> None:
-    set_back(desk, loses_mark=True)
-    desk.writer.hear(key("bob/witness").id, ORIGIN, 2)
-    desk.writer.hear(key("carol/witness").id, None, 0)
-    desk.writer.hear(key("alice/witness").id, ORIGIN, 8)
+def test_a_restored_database_without_its_mark_waits_while_a_witness_may_know_more(
+    db_org: DatabaseOrg,
+) -> None:
+    set_back(db_org, loses_mark=True)
+    db_org.writer.hear(key("bob/witness").id, ORIGIN, 2)
+    db_org.writer.hear(key("carol/witness").id, None, 0)
+    db_org.writer.hear(key("alice/witness").id, ORIGIN, 8)
     with refuses("log.restored", "alice"):
-        desk.ask(version="2.0")
-    desk.writer.hear(key("alice/witness").id, ORIGIN, 2)
-    desk.ask(version="2.0")
-    desk.mark.unlink()
-    desk.restart()
-    assert not desk.writer.obstacles()
+        db_org.ask(version="2.0")
+    db_org.writer.hear(key("alice/witness").id, ORIGIN, 2)
+    db_org.ask(version="2.0")
+    db_org.mark.unlink()
+    db_org.restart()
+    assert not db_org.writer.obstacles()
 
 
 def test_it_waits_for_the_last_witness_who_may_know_of_a_veto_whatever_their_threshold(
-    desk: DatabaseOrg,
+    db_org: DatabaseOrg,
 ) -> None:
-    desk.change(log=witnessed_log(threshold=2))
-    set_back(desk, loses_mark=True)
+    db_org.change(log=witnessed_log(threshold=2))
+    set_back(db_org, loses_mark=True)
     for name in ("alice", "bob"):
-        desk.writer.hear(key(f"{name}/witness").id, ORIGIN, 2)
+        db_org.writer.hear(key(f"{name}/witness").id, ORIGIN, 2)
     with refuses("log.restored", "carol"):
-        desk.ask(version="2.0")
+        db_org.ask(version="2.0")
 
 
-def test_answers_outlast_a_restart_but_not_a_second_restore(desk: DatabaseOrg, tmp_path: Path) -> None:
-    set_back(desk, loses_mark=True)
+def test_answers_outlast_a_restart_but_not_a_second_restore(db_org: DatabaseOrg, tmp_path: Path) -> None:
+    set_back(db_org, loses_mark=True)
     for name in ("alice", "bob"):
-        desk.writer.hear(key(f"{name}/witness").id, ORIGIN, 2)
+        db_org.writer.hear(key(f"{name}/witness").id, ORIGIN, 2)
     with refuses("log.restored", "answered: carol"):
-        desk.ask(version="2.0")
-    desk.restart()
+        db_org.ask(version="2.0")
+    db_org.restart()
     with refuses("log.restored", "answered: carol"):
-        desk.ask(version="2.0")
-    write_backup(desk.database, tmp_path / "second", "acme")
-    desk.stop()
-    restore(desk, tmp_path / "second")
-    desk.restart()
+        db_org.ask(version="2.0")
+    write_backup(db_org.database, tmp_path / "second", "acme")
+    db_org.stop()
+    restore(db_org, tmp_path / "second")
+    db_org.restart()
     with refuses("log.restored", "answered: alice, bob and carol"):
-        desk.ask(version="2.0")
+        db_org.ask(version="2.0")
 
 
 def test_a_mark_that_was_put_back_with_its_database_vouches_for_nothing(
-    desk: DatabaseOrg, tmp_path: Path
+    db_org: DatabaseOrg, tmp_path: Path
 ) -> None:
-    write_backup(desk.database, tmp_path / "backup", "acme")
-    copy = desk.mark.read_bytes()
-    desk.release()
-    desk.stop()
-    restore(desk, tmp_path / "backup")
-    desk.mark.write_bytes(copy)
-    desk.restart()
+    write_backup(db_org.database, tmp_path / "backup", "acme")
+    copy = db_org.mark.read_bytes()
+    db_org.release()
+    db_org.stop()
+    restore(db_org, tmp_path / "backup")
+    db_org.mark.write_bytes(copy)
+    db_org.restart()
     with refuses("log.restored"):
-        desk.ask(version="2.0")
+        db_org.ask(version="2.0")
 
 
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
-def test_nothing_is_founded_beside_the_mark_of_a_lost_database(desk: DatabaseOrg, tmp_path: Path) -> None:
-    desk.stop()
+def test_nothing_is_founded_beside_the_mark_of_a_lost_database(db_org: DatabaseOrg, tmp_path: Path) -> None:
+    db_org.stop()
     with refuses("log.rewound", "lacks the log"):
         DatabaseOrg(str(tmp_path / "empty.db"), tmp_path)
 
 
-def test_nothing_is_acknowledged_or_served_before_the_mark_has_it(desk: DatabaseOrg) -> None:
-    desk.mark.unlink()
-    desk.mark.mkdir()
+def test_nothing_is_acknowledged_or_served_before_the_mark_has_it(db_org: DatabaseOrg) -> None:
+    db_org.mark.unlink()
+    db_org.mark.mkdir()
     with refuses("coordinator.cannot_write", "high-water mark"):
-        desk.ask()
-    desk.check_stored()
-    desk.mark.rmdir()
-    eventually(lambda: desk.head.state.open)
-    assert find_rewind(desk.writer.storage, desk.mark) is None
+        db_org.ask()
+    db_org.check_stored()
+    db_org.mark.rmdir()
+    eventually(lambda: db_org.head.state.open)
+    assert find_rewind(db_org.writer.storage, db_org.mark) is None

@@ -54,15 +54,15 @@ def head_of(database: str) -> LogHead | None:
 
 
 @pytest.fixture
-def older(desk: DatabaseOrg) -> str:
-    desk.release()
-    desk.stop()
-    execute(desk.database, *TO_VERSION_1)
-    return desk.database
+def older(db_org: DatabaseOrg) -> str:
+    db_org.release()
+    db_org.stop()
+    execute(db_org.database, *TO_VERSION_1)
+    return db_org.database
 
 
 def test_an_interrupted_upgrade_changes_nothing_and_the_next_gives_the_tables_of_a_new_database(
-    desk: DatabaseOrg, older: str, tmp_path: Path
+    db_org: DatabaseOrg, older: str, tmp_path: Path
 ) -> None:
     before = rows_of(older)
     with closing(Engines(older)) as engines:
@@ -90,8 +90,8 @@ def test_an_interrupted_upgrade_changes_nothing_and_the_next_gives_the_tables_of
         assert inspect(connection).get_pk_constraint("head")["constrained_columns"] == ["one"]
     (backup,) = tmp_path.glob("*backup*")
     assert rows_of(str(backup)) == before | {"identity": {(1, 1, "acme", "")}}
-    desk.restart()
-    desk.release("2.0")
+    db_org.restart()
+    db_org.release("2.0")
 
 
 def test_an_older_database_is_backed_up_as_it_is_and_restored_as_this_version(
@@ -105,8 +105,8 @@ def test_an_older_database_is_backed_up_as_it_is_and_restored_as_this_version(
     assert (head_of(older), (tmp_path / "backup").read_bytes()) == (head, kept)
 
 
-def test_nothing_is_upgraded_without_a_backup_or_for_another_organisation(older: str, tmp_path: Path) -> None:
-    with refuses("coordinator.other_organisation"):
+def test_nothing_is_upgraded_without_a_backup_or_for_another_organization(older: str, tmp_path: Path) -> None:
+    with refuses("coordinator.other_organization"):
         upgrade_database(older, "zebra", tmp_path)
     with refuses("backup.unusable"):
         upgrade_database(older, "acme", tmp_path / "missing")

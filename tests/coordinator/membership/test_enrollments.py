@@ -9,17 +9,17 @@ from coordinator.membership.operations import withdraw
 from coordinator.membership.store import INVITATION_LIFETIME
 from quorumseal.frozen import replace
 from quorumseal.rules.policy_settings import AgentKey
-from quorumseal.rules.proposals import open_enrolment
+from quorumseal.rules.proposals import open_enrollment
 from quorumseal.wire.grpc_client import fetch_certificate, fetch_needs_signing_key
 from tests.harness.database_org import eventually
 from tests.harness.documents import DAY, signer
-from tests.harness.grpc_org import TLS, GrpcOrg, enrolment_of, now, refusal_of
-from tests.harness.in_memory_org import POLICY, TERMS
+from tests.harness.grpc_org import TLS, GrpcOrg, enrollment_of, error_of, now
+from tests.harness.in_memory_org import POLICY, SETTINGS
 from tests.harness.keys import key, secret
 
 
 def enrolled(served: GrpcOrg) -> list[tuple[str, object]]:
-    found = map(open_enrolment, served.link("rita").get_pending().enrolments)
+    found = map(open_enrollment, served.link("rita").get_pending().enrollments)
     return sorted(((each.name, each.key) for each in found), key=str)
 
 
@@ -34,14 +34,14 @@ def test_an_invitation_lets_one_newcomer_in(database_url: str) -> None:
         assert fetch_needs_signing_key(invitation, TLS.certificate)
         assert served.link("dan").get_pending().invited == ("erin",)
         door = served.link(invitation.key)
-        assert refusal_of(door.read_log, None, 0).code == "caller.not_allowed"
+        assert error_of(door.read_log, None, 0).code == "caller.not_allowed"
 
         for _ in range(2):
-            door.enroll(enrolment_of("erin", invitation.key))
+            door.enroll(enrollment_of("erin", invitation.key))
         assert served.link("erin").get_pending().invited == ()
         assert enrolled(served) == [("erin", key("erin"))]
-        assert refusal_of(door.enroll, enrolment_of("erin/2", invitation.key)).code == "invitation.used"
-        assert refusal_of(fetch_needs_signing_key, invitation, TLS.certificate).code == "invitation.used"
+        assert error_of(door.enroll, enrollment_of("erin/2", invitation.key)).code == "invitation.used"
+        assert error_of(fetch_needs_signing_key, invitation, TLS.certificate).code == "invitation.used"
 
 
 def withdraw_erin(served: GrpcOrg) -> None:
@@ -56,64 +56,64 @@ def test_withdrawing_or_inviting_again_ends_an_invitation_and_what_it_enrolled(
 ) -> None:
     invitation = served.invite("erin", auditor=True)
     assert not fetch_needs_signing_key(invitation, TLS.certificate)
-    envelope = enrolment_of("erin", invitation.key, key=None)
+    envelope = enrollment_of("erin", invitation.key, key=None)
     served.link("dan").enroll(envelope)
     assert served.link("erin").read_log(None, 0).entries
     end(served)
     assert enrolled(served) == []
-    assert refusal_of(served.link("erin").read_log, None, 0).code == "caller.unknown"
-    assert refusal_of(served.link("dan").enroll, envelope).code == "invitation.withdrawn"
+    assert error_of(served.link("erin").read_log, None, 0).code == "caller.unknown"
+    assert error_of(served.link("dan").enroll, envelope).code == "invitation.withdrawn"
 
 
 def test_an_invitation_expires_and_is_forgotten_later(served: GrpcOrg) -> None:
     expired = served.invite("erin", at=now() - INVITATION_LIFETIME)
     assert (
-        refusal_of(served.link("dan").enroll, enrolment_of("erin", expired.key)).code == "invitation.expired"
+        error_of(served.link("dan").enroll, enrollment_of("erin", expired.key)).code == "invitation.expired"
     )
     assert served.link("dan").get_pending().invited == ()
     old = served.invite("fred", at=now() - 40 * DAY)
-    served.link("dan").enroll(enrolment_of("dan/2", secret("dan")))
-    assert refusal_of(fetch_needs_signing_key, old, TLS.certificate).code == "invitation.unknown"
+    served.link("dan").enroll(enrollment_of("dan/2", secret("dan")))
+    assert error_of(fetch_needs_signing_key, old, TLS.certificate).code == "invitation.unknown"
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "code"),
     [
-        ({"name": "alice"}, "enrolment.voucher"),
-        ({"organisation": "other"}, "enrolment.voucher"),
-        ({"key": None}, "enrolment.keys"),
+        ({"name": "alice"}, "enrollment.voucher"),
+        ({"organisation": "other"}, "enrollment.voucher"),
+        ({"key": None}, "enrollment.keys"),
         ({"key": "alice"}, "key.taken"),
         ({"key": "log"}, "key.taken"),
         ({"key": "dan/2"}, "key.taken"),
         ({"agent_key": "dan/witness"}, "key.taken"),
     ],
 )
-def test_an_enrolment_that_does_not_fit_leaves_its_invitation_usable(
+def test_an_enrollment_that_does_not_fit_leaves_its_invitation_usable(
     served: GrpcOrg, changes: dict[str, Any], code: str
 ) -> None:
     invitation, link = served.invite("erin"), served.link("dan")
-    link.enroll(enrolment_of("dan/2", secret("dan")))
-    assert refusal_of(link.enroll, enrolment_of("erin", invitation.key, **changes)).code == code
-    link.enroll(enrolment_of("erin", invitation.key))
+    link.enroll(enrollment_of("dan/2", secret("dan")))
+    assert error_of(link.enroll, enrollment_of("erin", invitation.key, **changes)).code == code
+    link.enroll(enrollment_of("erin", invitation.key))
 
 
 @pytest.mark.parametrize("voucher", ["alice", "dan/witness", "mallory"])
 def test_only_a_signers_own_signing_key_vouches_for_their_next(served: GrpcOrg, voucher: str) -> None:
-    refusal = refusal_of(served.link("dan").enroll, enrolment_of("dan/2", secret(voucher)))
-    assert refusal.code == "enrolment.voucher"
+    error = error_of(served.link("dan").enroll, enrollment_of("dan/2", secret(voucher)))
+    assert error.code == "enrollment.voucher"
 
 
 def test_a_thief_keeps_no_door_open_and_a_block_ends_what_the_key_vouched_for(served: GrpcOrg) -> None:
     link = served.link("dan")
-    link.enroll(enrolment_of("carol/1", secret("carol"), agent_key="carol/witness"))
-    link.enroll(enrolment_of("carol/2", secret("carol")))
+    link.enroll(enrollment_of("carol/1", secret("carol"), agent_key="carol/witness"))
+    link.enroll(enrollment_of("carol/2", secret("carol")))
     assert enrolled(served) == [("carol", key("carol/2"))]
     assert not may_call(served, "carol/2")
     served.block("carol", "alice bob")
     assert enrolled(served) == []
-    assert refusal_of(served.link("carol").get_attachments, [key("log").id]).code == "key.blocked"
-    assert refusal_of(link.enroll, enrolment_of("carol/3", secret("carol"))).code == "key.blocked"
+    assert error_of(served.link("carol").get_attachments, [key("log").id]).code == "key.blocked"
+    assert error_of(link.enroll, enrollment_of("carol/3", secret("carol"))).code == "key.blocked"
 
 
 def test_the_second_colleagues_block_invites_and_a_third_displaces_nothing(served: GrpcOrg) -> None:
@@ -121,13 +121,13 @@ def test_the_second_colleagues_block_invites_and_a_third_displaces_nothing(serve
     for name in "alice", "bob", "dan":
         served.block("carol", name, invitation=key(f"{name}/invitation"))
     assert (
-        refusal_of(link.enroll, enrolment_of("carol/2", secret("alice/invitation"))).code
-        == "enrolment.voucher"
+        error_of(link.enroll, enrollment_of("carol/2", secret("alice/invitation"))).code
+        == "enrollment.voucher"
     )
-    assert refusal_of(link.enroll, enrolment_of("carol", secret("bob/invitation"))).code == "key.blocked"
+    assert error_of(link.enroll, enrollment_of("carol", secret("bob/invitation"))).code == "key.blocked"
     assert link.get_pending().invited == ("carol",)
-    served.link(secret("bob/invitation")).enroll(enrolment_of("carol/2", secret("bob/invitation")))
-    link.enroll(enrolment_of("carol/false", secret("dan/invitation")))
+    served.link(secret("bob/invitation")).enroll(enrollment_of("carol/2", secret("bob/invitation")))
+    link.enroll(enrollment_of("carol/false", secret("dan/invitation")))
     assert {listed for _, listed in enrolled(served)} == {key("carol/2"), key("carol/false")}
 
     served.block("dan", "alice bob")
@@ -135,34 +135,34 @@ def test_the_second_colleagues_block_invites_and_a_third_displaces_nothing(serve
     assert (may_call(served, "carol/2"), may_call(served, "carol/false")) == (True, False)
 
 
-def test_one_may_enrol_ones_own_key_again_and_only_what_is_new_waits_for_a_policy(served: GrpcOrg) -> None:
+def test_one_may_enroll_ones_own_key_again_and_only_what_is_new_waits_for_a_policy(served: GrpcOrg) -> None:
     link = served.link("rita")
-    link.enroll(enrolment_of("dan", served.invite("dan").key))
+    link.enroll(enrollment_of("dan", served.invite("dan").key))
     assert enrolled(served) == []
-    link.enroll(enrolment_of("dan", served.invite("dan").key, agent_key="dan/2/witness"))
+    link.enroll(enrollment_of("dan", served.invite("dan").key, agent_key="dan/2/witness"))
     assert (enrolled(served), may_call(served, "dan/2")) == ([("dan", key("dan"))], True)
 
 
-def test_whom_a_policy_has_listed_and_dropped_does_not_come_back_by_their_enrolment(served: GrpcOrg) -> None:
+def test_whom_a_policy_has_listed_and_dropped_does_not_come_back_by_their_enrollment(served: GrpcOrg) -> None:
     link, invitation = served.link("dan"), served.invite("erin")
-    link.enroll(enrolment_of("erin", invitation.key))
+    link.enroll(enrollment_of("erin", invitation.key))
     link.put_proposal(served.propose(expires=now() + DAY))
     assert (enrolled(served), may_call(served, "erin")) == ([("erin", key("erin"))], True)
 
-    terms = replace(TERMS, agents=(*TERMS.agents, AgentKey(name="erin", key=key("erin/witness"))))
+    settings = replace(SETTINGS, agents=(*SETTINGS.agents, AgentKey(name="erin", key=key("erin/witness"))))
     link.put_proposal(
-        served.propose(signers=(*POLICY.signers, signer("erin", "security")), notes=terms.to_json())
+        served.propose(signers=(*POLICY.signers, signer("erin", "security")), notes=settings.to_json())
     )
     assert (enrolled(served), may_call(served, "erin")) == ([], True)
 
-    link.put_proposal(served.propose(signers=POLICY.signers, notes=TERMS.to_json()))
-    link.enroll(enrolment_of("erin", invitation.key))
+    link.put_proposal(served.propose(signers=POLICY.signers, notes=SETTINGS.to_json()))
+    link.enroll(enrollment_of("erin", invitation.key))
     assert (enrolled(served), may_call(served, "erin")) == ([], False)
 
 
 @pytest.mark.slow
 def test_a_running_coordinator_notices_a_withdrawal_and_tells_a_waiting_call_no_more(served: GrpcOrg) -> None:
-    served.link("dan").enroll(enrolment_of("erin", served.invite("erin").key))
+    served.link("dan").enroll(enrollment_of("erin", served.invite("erin").key))
     erin, origin = served.link("erin"), served.state.policy.log.origin
     with ThreadPoolExecutor() as pool:
         page = pool.submit(erin.read_log, origin, served.state.size, wait_seconds=60)
@@ -170,13 +170,13 @@ def test_a_running_coordinator_notices_a_withdrawal_and_tells_a_waiting_call_no_
         withdraw_erin(served)
         eventually(lambda: not may_call(served, "erin"))
         served.ask()
-        assert refusal_of(page.result).code == "caller.unknown"
+        assert error_of(page.result).code == "caller.unknown"
 
 
 @pytest.mark.parametrize("is_replaced", [False, True])
 def test_what_a_stolen_key_has_sponsored_ends_with_that_key(served: GrpcOrg, is_replaced: bool) -> None:
     served.block("carol", "alice dan", invitation=key("thief/invitation"))
-    served.link("rita").enroll(enrolment_of("carol/false", secret("thief/invitation")))
+    served.link("rita").enroll(enrollment_of("carol/false", secret("thief/invitation")))
     assert may_call(served, "carol/false")
     if is_replaced:
         signers = tuple(

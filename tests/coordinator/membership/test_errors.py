@@ -6,13 +6,13 @@ import pytest
 from coordinator.membership.proposals import adopt_first_valid
 from coordinator.writer.log_keys import LogKeys
 from tests.harness.documents import MINUTE
-from tests.harness.grpc_org import GrpcOrg, enrolment_of, now, refusal_of
+from tests.harness.grpc_org import GrpcOrg, enrollment_of, error_of, now
 from tests.harness.in_memory_org import InMemoryOrg, witnessed_log
 from tests.harness.keys import key, secret
 
 
 def test_nobody_is_invited_under_a_malformed_name(served: GrpcOrg) -> None:
-    assert refusal_of(served.invite, "Erin\x1b[2J").code == "format.malformed"
+    assert error_of(served.invite, "Erin\x1b[2J").code == "format.malformed"
     assert served.link("rita").get_pending().invited == ()
 
 
@@ -21,21 +21,21 @@ def test_an_unused_invitation_ends_when_its_sponsor_is_blocked(served: GrpcOrg) 
     link = served.link("rita")
     assert link.get_pending().invited == ("carol",)
     served.block("dan", "alice bob")
-    enrollment = enrolment_of("carol/false", secret("thief/invitation"))
-    assert refusal_of(link.enroll, enrollment).code == "invitation.withdrawn"
-    assert link.get_pending().enrolments == ()
+    enrollment = enrollment_of("carol/false", secret("thief/invitation"))
+    assert error_of(link.enroll, enrollment).code == "invitation.withdrawn"
+    assert link.get_pending().enrollments == ()
 
 
 def test_an_invitation_for_a_computer_does_not_enroll_a_passkey(served: GrpcOrg) -> None:
     invitation, link = served.invite("erin"), served.link("rita")
-    enrollment = enrolment_of("erin/phone", invitation.key, agent_key=None)
-    assert refusal_of(link.enroll, enrollment).code == "enrolment.keys"
-    assert (link.get_pending().enrolments, link.get_pending().invited) == ((), ("erin",))
+    enrollment = enrollment_of("erin/phone", invitation.key, agent_key=None)
+    assert error_of(link.enroll, enrollment).code == "enrollment.keys"
+    assert (link.get_pending().enrollments, link.get_pending().invited) == ((), ("erin",))
 
 
 def test_an_expired_proposal_is_not_kept(served: GrpcOrg) -> None:
     link, proposal = served.link("dan"), served.propose("alice", expires=now() - MINUTE)
-    assert refusal_of(link.put_proposal, proposal).code == "proposal.expired"
+    assert error_of(link.put_proposal, proposal).code == "proposal.expired"
     assert link.get_pending().proposals == ()
 
 
@@ -44,13 +44,13 @@ def test_an_oversized_proposal_is_not_kept(served: GrpcOrg, monkeypatch: pytest.
     # Only tens of thousands of inherited outcomes would reach the real limit.
     limit = len(proposal.policy_payload)
     monkeypatch.setattr("coordinator.membership.proposals.MAX_NEW_PROPOSAL_BYTES", limit)
-    assert refusal_of(link.put_proposal, proposal).code == "proposal.too_large"
+    assert error_of(link.put_proposal, proposal).code == "proposal.too_large"
     assert link.get_pending().proposals == ()
 
 
 def test_a_proposal_whose_log_key_is_missing_does_not_hold_up_the_next_proposal() -> None:
-    office = InMemoryOrg()
-    unusable, usable = office.propose(log=witnessed_log(by="log/lost")), office.propose()
-    with office.step() as step:
+    org = InMemoryOrg()
+    unusable, usable = org.propose(log=witnessed_log(by="log/lost")), org.propose()
+    with org.step() as step:
         adopt_first_valid(step, [unusable, usable], LogKeys(lambda: [secret("log")]))
-    assert office.state.policy.digest == usable.policy.digest
+    assert org.state.policy.digest == usable.policy.digest

@@ -20,7 +20,7 @@ from quorumseal.kernel.documents import write_payload
 from quorumseal.rules.proposals import Proposal, awaited_signers, sign_proposal
 from quorumseal.wire.transport import Transport
 from tests.harness.documents import DAY, signer
-from tests.harness.grpc_org import GrpcOrg, enrolment_of, now, refusal_of
+from tests.harness.grpc_org import GrpcOrg, enrollment_of, error_of, now
 from tests.harness.in_memory_org import ROOT, founding, proposal_of, witnessed_log
 from tests.harness.keys import key, secret
 
@@ -41,24 +41,23 @@ def test_the_founding_is_drafted_once_all_have_enrolled_and_adopted_once_all_hav
         invitations, link = {name: served.invite(name) for name in roles}, served.link("alice")
         for name, invitation in invitations.items():
             assert name == "alice" or kept(link) == []
-            served.link(invitation.key).enroll(enrolment_of(name, invitation.key))
+            served.link(invitation.key).enroll(enrollment_of(name, invitation.key))
         (first,) = link.get_pending().proposals
-        assert refusal_of(link.put_proposal, founding(at=now())).code == "proposal.stale"
-        assert refusal_of(link.get_attachments, [key("log").id]).code == "coordinator.not_founded"
+        assert error_of(link.put_proposal, founding(at=now())).code == "proposal.stale"
+        assert error_of(link.get_attachments, [key("log").id]).code == "coordinator.not_founded"
 
         # carol loses her key before she has signed.
         again = served.invite("carol")
-        link.enroll(enrolment_of("carol/2", again.key))
+        link.enroll(enrollment_of("carol/2", again.key))
         assert (
-            refusal_of(link.put_proposal, sign_proposal(first, secret("alice"), None)).code
-            == "proposal.stale"
+            error_of(link.put_proposal, sign_proposal(first, secret("alice"), None)).code == "proposal.stale"
         )
         (draft,) = link.get_pending().proposals
         for label in "alice", "bob", "carol/2", "carol/2":
             link.put_proposal(sign_proposal(draft, secret(label), None))
         assert served.state.policy.lineage == (draft.policy.digest,)
         pending = served.link("carol/2").get_pending()
-        assert (pending.proposals, pending.enrolments, pending.invited) == ((), (), ())
+        assert (pending.proposals, pending.enrollments, pending.invited) == ((), (), ())
 
 
 def test_signatures_add_up_and_an_adopted_policy_ends_its_rivals(served: GrpcOrg) -> None:
@@ -84,9 +83,9 @@ def test_a_proposal_needs_a_signature_of_the_present_root_and_a_log_key_that_is_
     )
     coup = proposal_of(served.propose("").policy, own_root, "dan rita", state)
     for proposal in served.propose(""), coup:
-        assert refusal_of(link.put_proposal, proposal).code == "proposal.not_signed"
+        assert error_of(link.put_proposal, proposal).code == "proposal.not_signed"
     elsewhere = served.propose(log=witnessed_log(by="mallory"))
-    assert refusal_of(link.put_proposal, elsewhere).code == "proposal.log_key"
+    assert error_of(link.put_proposal, elsewhere).code == "proposal.log_key"
     assert kept(link) == []
 
 
@@ -145,7 +144,7 @@ def test_who_sends_a_proposal_first_cannot_displace_it_with_a_colleagues_signatu
 
 def test_no_signature_of_a_proposal_is_verified_before_its_size(served: GrpcOrg) -> None:
     large = served.propose("", notes={"long": "x" * (1 << 20)})
-    assert refusal_of(served.link("rita").put_proposal, large).code == "proposal.too_large"
+    assert error_of(served.link("rita").put_proposal, large).code == "proposal.too_large"
 
 
 def test_a_founder_is_no_stranger_between_the_storing_of_the_founding_and_its_announcement(
@@ -165,7 +164,7 @@ def test_a_founder_is_no_stranger_between_the_storing_of_the_founding_and_its_an
             store_founding(transaction, policy_file, origin="acme/1", log_key=key("log"))
         for name in roles:
             invitation = served.invite(name)
-            served.link(invitation.key).enroll(enrolment_of(name, invitation.key))
+            served.link(invitation.key).enroll(enrollment_of(name, invitation.key))
         (draft,) = link.get_pending().proposals
         monkeypatch.setattr(served.writer.reader, "follow", call_then_follow)
         for name in roles:

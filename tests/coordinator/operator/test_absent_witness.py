@@ -12,11 +12,11 @@ import pytest
 from coordinator.server.coordinator import running
 from tests.harness.database_org import eventually, refuses
 from tests.harness.in_memory_org import InMemoryOrg
-from tests.harness.operator_cli import FOLDER, copy_log, set_up_founded, settings, type_in, vouch_for
+from tests.harness.operator_cli import DIRECTORY, copy_log, set_up_founded, settings, type_in, vouch_for
 from tests.harness.process_org import OPERATOR, ProcessOrg
 
 pytestmark = pytest.mark.slow
-STATUS = FOLDER / "published/status.json"
+STATUS = DIRECTORY / "published/status.json"
 WITHOUT_ANYONE = "--without alice --without bob --without carol"
 
 
@@ -27,7 +27,7 @@ def restore_while_carol_is_away(team: ProcessOrg) -> None:
     team.run("alice", "list")
     team.run("carol", f"request widget@1.1 {team.build('1.1')} --yes")
     team.stop()
-    (team.machine(OPERATOR) / FOLDER / "high-water-mark").unlink()
+    (team.machine(OPERATOR) / DIRECTORY / "high-water-mark").unlink()
     team.run(OPERATOR, f"coordinator restore monday.backup {team.carry_log('alice', OPERATOR)}")
     team.serve()
     for name in ("alice", "bob"):
@@ -67,10 +67,10 @@ def test_a_running_coordinator_continues_without_a_named_witness_after_a_warning
 
 
 def test_a_new_log_is_offered_when_nobody_has_the_entries_that_the_high_water_mark_knows() -> None:
-    office = set_up_founded()
+    org = set_up_founded()
     type_in("coordinator backup before")
-    office.release("2.0")
-    type_in(f"coordinator restore {copy_log(office, 'after.transfer')}")
+    org.release("2.0")
+    type_in(f"coordinator restore {copy_log(org, 'after.transfer')}")
     vouch_for(settings().database)
     with running(settings()) as coordinator:
         eventually(lambda: coordinator.health().is_serving)
@@ -105,7 +105,7 @@ def test_the_answer_of_a_stolen_key_does_not_count_for_the_key_that_replaced_it(
     team.sign_proposal("bob")
     team.run("alice", "list")
     team.stop()
-    (team.machine(OPERATOR) / FOLDER / "high-water-mark").unlink()
+    (team.machine(OPERATOR) / DIRECTORY / "high-water-mark").unlink()
     shutil.rmtree(team.machine(OPERATOR) / STATUS.parent, ignore_errors=True)
     team.run(OPERATOR, "coordinator restore monday.backup")
     team.serve()
@@ -120,27 +120,27 @@ def test_the_answer_of_a_stolen_key_does_not_count_for_the_key_that_replaced_it(
     assert awaited() == ["alice", "bob", "carol"]
 
 
-def revoke(office: InMemoryOrg) -> None:
-    office.release(action="revoke")
+def revoke(org: InMemoryOrg) -> None:
+    org.release(action="revoke")
 
 
-def release(office: InMemoryOrg) -> None:
-    office.release("2.0")
-    office.wait(timedelta(hours=2))
-    office.look()
+def release(org: InMemoryOrg) -> None:
+    org.release("2.0")
+    org.wait(timedelta(hours=2))
+    org.look()
 
 
-def change_policy(office: InMemoryOrg) -> None:
-    office.change()
-    office.look()
+def change_policy(org: InMemoryOrg) -> None:
+    org.change()
+    org.look()
 
 
 def publish_and_lose(decide: Callable[[InMemoryOrg], None]) -> None:
     """Publish a decision, and keep a backup from before it and a member's copy from after it."""
-    office = set_up_founded()
+    org = set_up_founded()
     type_in("coordinator backup before")
-    decide(office)
-    type_in(f"coordinator restore {copy_log(office, 'after.transfer')}")
+    decide(org)
+    type_in(f"coordinator restore {copy_log(org, 'after.transfer')}")
     vouch_for(settings().database)
     with running(settings()):
         eventually(STATUS.exists)
@@ -165,12 +165,12 @@ def test_a_database_that_lacks_something_published_is_refused(
     type_in(f"coordinator restore {choice}")
 
 
-def test_a_downloaded_status_file_is_compared_when_the_whole_folder_is_lost() -> None:
+def test_a_downloaded_status_file_is_compared_when_the_whole_directory_is_lost() -> None:
     publish_and_lose(revoke)
     STATUS.rename("status.json")
-    shutil.rmtree(FOLDER)
+    shutil.rmtree(DIRECTORY)
     assert type_in("coordinator restore before status.json --new-log", ends=3).code == "backup.behind_status"
-    assert not FOLDER.exists()
+    assert not DIRECTORY.exists()
     assert "could go unnoticed" in type_in("coordinator restore before --new-log --no-status").text
 
 
@@ -190,15 +190,15 @@ def test_giving_up_on_a_witness_needs_a_named_status_file_before_anything_change
 
 def lose_a_revocation_behind_a_stale_status_file() -> None:
     """Leave the operator with the true status.json, and with stale.json, which lacks the revocation."""
-    office = set_up_founded()
+    org = set_up_founded()
     type_in("coordinator backup before")
     for name in ("stale.json", "status.json"):
         with running(settings()):
             eventually(STATUS.exists)
         STATUS.rename(name)
         if name == "stale.json":
-            revoke(office)
-            type_in(f"coordinator restore {copy_log(office, 'after.transfer')}")
+            revoke(org)
+            type_in(f"coordinator restore {copy_log(org, 'after.transfer')}")
             vouch_for(settings().database)
     settings().high_water_mark.unlink()
 
@@ -254,7 +254,7 @@ def test_a_status_file_that_cannot_be_verified_is_refused() -> None:
 
 
 @pytest.mark.parametrize("words", ["--data-dir empty", "--new-log --data-dir empty", "--database new.db"])
-def test_a_new_folder_or_database_needs_a_file(words: str) -> None:
+def test_a_new_directory_or_database_needs_a_file(words: str) -> None:
     set_up_founded()
     assert type_in(f"coordinator restore {words}", ends=2).code == "usage.arguments"
     assert not Path("empty").exists()

@@ -9,7 +9,7 @@ from coordinator.server.addresses import port_of
 from coordinator.server.coordinator import running
 from coordinator.server.settings import change_setting
 from tests.harness.operator_cli import (
-    FOLDER,
+    DIRECTORY,
     add_setting,
     copy_log,
     set_up,
@@ -33,21 +33,23 @@ def test_a_coordinator_is_healthy_just_while_it_runs() -> None:
     with running(settings()):
         assert complaints(ends=0) == []
     assert complaints(ends=3) == ["It does not run"]
-    Path(FOLDER).rename("elsewhere")
-    assert type_in("doctor --data-dir elsewhere", ends=3).out.endswith("coordinator run --data-dir elsewhere\n")
+    Path(DIRECTORY).rename("elsewhere")
+    assert type_in("doctor --data-dir elsewhere", ends=3).out.endswith(
+        "coordinator run --data-dir elsewhere\n"
+    )
 
 
 @pytest.mark.parametrize(
     ("mishap", "says"),
     [
         (lambda: None, "it waits for alice, bob and carol to join"),
-        (lambda: (FOLDER / "log.key").chmod(0o644), "Other users of this machine can read"),
-        (lambda: (FOLDER / "log.key").write_text("x"), "log.key"),
-        (lambda: (FOLDER / "tls.key").write_text("x"), "are not a certificate and its unencrypted key"),
-        (lambda: (FOLDER / "coordinator.db").write_text("x" * 9999), "database"),
-        (lambda: (FOLDER / "high-water-mark").write_text("x"), "is damaged"),
-        (lambda: (FOLDER / "published").write_text("x"), "It cannot write in"),
-        (lambda: add_setting("colour = 1"), "colour is not a known field"),
+        (lambda: (DIRECTORY / "log.key").chmod(0o644), "Other users of this machine can read"),
+        (lambda: (DIRECTORY / "log.key").write_text("x"), "log.key"),
+        (lambda: (DIRECTORY / "tls.key").write_text("x"), "are not a certificate and its unencrypted key"),
+        (lambda: (DIRECTORY / "coordinator.db").write_text("x" * 9999), "database"),
+        (lambda: (DIRECTORY / "high-water-mark").write_text("x"), "is damaged"),
+        (lambda: (DIRECTORY / "published").write_text("x"), "It cannot write in"),
+        (lambda: add_setting("color = 1"), "color is not a known field"),
     ],
 )
 def test_each_fault_is_named_once(mishap: Callable[[], object], says: str) -> None:
@@ -58,14 +60,14 @@ def test_each_fault_is_named_once(mishap: Callable[[], object], says: str) -> No
 
 def test_the_last_line_starts_no_coordinator_that_would_be_refused() -> None:
     set_up()
-    (FOLDER / "coordinator.db").unlink()
+    (DIRECTORY / "coordinator.db").unlink()
     assert "coordinator restore FILE" in type_in("doctor", ends=3).out.splitlines()[-1]
 
 
 def test_unreadable_settings_are_a_fault() -> None:
-    office = set_up_founded()
-    office.change_by_newer_version()
-    type_in(f"coordinator restore {copy_log(office, 'newer.transfer')}")
+    org = set_up_founded()
+    org.change_by_newer_version()
+    type_in(f"coordinator restore {copy_log(org, 'newer.transfer')}")
     assert sum("cannot read the policy's settings" in says for says in complaints(ends=3)) == 1
 
 
@@ -77,24 +79,24 @@ def test_another_program_on_its_port_is_named() -> None:
 @pytest.mark.slow
 def test_an_address_that_does_not_lead_to_it_is_a_warning() -> None:
     set_up_founded()
-    change_setting(settings().folder, "address", "127.0.0.1:1")
+    change_setting(settings().directory, "address", "127.0.0.1:1")
     with running(settings()):
         assert complaints(ends=0) == ["127.0.0.1:1 cannot be reached from here: Connection refused"]
 
 
 def test_the_advice_before_a_command_ends_in_one_colon() -> None:
     set_up()
-    (FOLDER / "coordinator.db").unlink()
+    (DIRECTORY / "coordinator.db").unlink()
     assert "::" not in type_in("doctor", ends=3).out
 
 
-def test_a_folder_that_lacks_the_proposed_key_is_told_so_before_the_root_signs() -> None:
+def test_a_directory_that_lacks_the_proposed_key_is_told_so_before_the_root_signs() -> None:
     set_up_founded()
     type_in("coordinator rotate-key")
-    assert "This folder lacks that new key" not in complaints(ends=3)
-    change_setting(settings().folder, "log_key", "log.key")
-    assert "This folder lacks that new key" in complaints(ends=3)
+    assert "This directory lacks that new key" not in complaints(ends=3)
+    change_setting(settings().directory, "log_key", "log.key")
+    assert "This directory lacks that new key" in complaints(ends=3)
 
 
 def test_without_an_agent_or_a_coordinator_it_says_where_it_has_looked() -> None:
-    assert f"nothing to examine in {FOLDER} or in" in type_in("doctor", ends=2).text
+    assert f"nothing to examine in {DIRECTORY} or in" in type_in("doctor", ends=2).text

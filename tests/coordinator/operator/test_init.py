@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from quorumseal.wire.invitations import certificate_fingerprint, read_invitation
-from tests.harness.operator_cli import FOLDER, THREE, set_up, set_up_founded, settings, type_in
+from tests.harness.operator_cli import DIRECTORY, THREE, set_up, set_up_founded, settings, type_in
 
 INIT = f"coordinator init acme {THREE}"
 
@@ -16,14 +16,14 @@ def files() -> dict[Path, bytes]:
 
 
 def test_each_founder_gets_a_whole_command_and_the_last_line_runs_the_coordinator() -> None:
-    shown = type_in(f"{INIT} --address coordinator.acme.example --data-dir 'my folder'").out
+    shown = type_in(f"{INIT} --address coordinator.acme.example --data-dir 'my directory'").out
     invited = [read_invitation(each) for each in re.findall(r"(?m)^  quorumseal join (\S+)$", shown)]
     assert [each.name for each in invited] == ["alice", "bob", "carol"]
-    pinned = certificate_fingerprint(Path("my folder/certificate.pem").read_bytes())
+    pinned = certificate_fingerprint(Path("my directory/certificate.pem").read_bytes())
     assert {(each.address, each.fingerprint) for each in invited} == {
         ("coordinator.acme.example:7443", pinned)
     }
-    assert shown.endswith("quorumseal coordinator run --data-dir 'my folder'\n")
+    assert shown.endswith("quorumseal coordinator run --data-dir 'my directory'\n")
 
 
 @pytest.mark.parametrize(
@@ -45,7 +45,7 @@ def test_it_listens_where_its_address_leads_and_says_if_only_this_machine_gets_t
     assert ("Only this machine" in shown) == address.startswith(("127.", "localhost"))
 
 
-def test_only_its_owner_can_read_the_folder() -> None:
+def test_only_its_owner_can_read_the_directory() -> None:
     set_up()
     assert {path.stat().st_mode & 0o077 for path in files()} == {0}
 
@@ -80,7 +80,7 @@ def test_a_refused_init_says_why_and_leaves_nothing(line: str, says: str) -> Non
     assert files() == {}
 
 
-def test_a_folder_that_was_there_keeps_its_files_after_a_failure_and_gains_none() -> None:
+def test_a_directory_that_was_there_keeps_its_files_after_a_failure_and_gains_none() -> None:
     Path("notes.txt").write_text("mine")
     type_in(f"{INIT} --data-dir . --database postgresql://acme@127.0.0.1:1/acme", ends=3)
     assert files() == {Path("notes.txt"): b"mine"}
@@ -90,7 +90,7 @@ def test_nothing_is_overwritten() -> None:
     set_up()
     before = files()
     assert type_in(INIT, ends=2).code == "usage.exists"
-    (FOLDER / "coordinator.toml").unlink()
+    (DIRECTORY / "coordinator.toml").unlink()
     assert type_in(INIT, ends=2).code == "usage.exists"
     assert files().items() < before.items()
     assert len(files()) == len(before) - 1
@@ -99,24 +99,24 @@ def test_nothing_is_overwritten() -> None:
 def test_a_database_is_not_taken_from_another_coordinator(database_url: str) -> None:
     set_up(f"--database {database_url}")
     assert type_in(f"{INIT} --database {database_url} --data-dir second", ends=2).code == "usage.exists"
-    assert os.listdir() == [FOLDER.name]  # noqa: PTH208
+    assert os.listdir() == [DIRECTORY.name]  # noqa: PTH208
 
 
-def test_a_policy_file_names_the_founders_and_must_be_this_organisations() -> None:
+def test_a_policy_file_names_the_founders_and_must_be_this_organizations() -> None:
     set_up()
-    Path("own.toml").write_text((FOLDER / "policy.toml").read_text().replace("carol", "dan"))
+    Path("own.toml").write_text((DIRECTORY / "policy.toml").read_text().replace("carol", "dan"))
     assert "is for acme" in type_in("coordinator init other --policy own.toml --data-dir b", ends=2).text
     invited = type_in("coordinator init acme --policy own.toml --data-dir b --json").json["invitations"]
     assert list(invited) == ["alice", "bob", "dan"]
 
 
-def test_before_the_founding_only_those_in_the_folders_policy_file_are_invited_to_sign() -> None:
+def test_before_the_founding_only_those_in_the_directories_policy_file_are_invited_to_sign() -> None:
     set_up()
-    refused = type_in(f"coordinator invite dan --data-dir {FOLDER}", ends=2)
-    assert refused.err.endswith(f"quorumseal coordinator invite dan --data-dir {FOLDER}\n")
+    refused = type_in(f"coordinator invite dan --data-dir {DIRECTORY}", ends=2)
+    assert refused.err.endswith(f"quorumseal coordinator invite dan --data-dir {DIRECTORY}\n")
     type_in("coordinator invite alice --auditor", ends=2)
     type_in("coordinator invite ada --auditor")
-    policy = FOLDER / "policy.toml"
+    policy = DIRECTORY / "policy.toml"
     policy.write_text(policy.read_text().replace("carol", "dan"))
     assert read_invitation(type_in("coordinator invite dan --json").json["invitation"]).name == "dan"
 

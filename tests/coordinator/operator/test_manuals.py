@@ -9,7 +9,7 @@ import pytest
 
 from coordinator.server.settings import CoordinatorSettings
 from tests.harness.database_org import eventually
-from tests.harness.operator_cli import FOLDER, set_up
+from tests.harness.operator_cli import DIRECTORY, set_up
 from tests.harness.process_org import OPERATOR, ProcessOrg, free_address
 
 ROOT = Path(__file__).parents[3]
@@ -17,7 +17,7 @@ MANUAL = (ROOT / "docs/manuals/operator.md").read_text()
 
 
 def test_the_manual_names_every_setting_and_every_metric() -> None:
-    assert [name for name in CoordinatorSettings.__fields__ if f"`{name}`" not in MANUAL] == ["folder"]
+    assert [name for name in CoordinatorSettings.__fields__ if f"`{name}`" not in MANUAL] == ["directory"]
     sources = "".join((ROOT / f"coordinator/{each}/metrics.py").read_text() for each in ("process", "server"))
     made = {*re.findall(r'(?:"quorumseal_|yield ")(\w+)"', sources)}
     assert made == {*re.findall(r"quorumseal_(\w+)", MANUAL)}
@@ -25,11 +25,11 @@ def test_the_manual_names_every_setting_and_every_metric() -> None:
 
 @pytest.mark.slow
 def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_copy(team: ProcessOrg) -> None:
-    folder = team.found().machine(OPERATOR) / FOLDER
+    directory = team.found().machine(OPERATOR) / DIRECTORY
     team.run(OPERATOR, "coordinator backup monday.backup")
     team.release("1.0")
     team.stop()
-    for lost in folder.iterdir():
+    for lost in directory.iterdir():
         if lost.name not in ("coordinator.toml", "log.key", "tls.key", "certificate.pem"):
             shutil.rmtree(lost) if lost.is_dir() else lost.unlink()
     assert team.run(OPERATOR, "coordinator restore monday.backup --json").json["waits"]
@@ -38,14 +38,14 @@ def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_cop
     team.run(OPERATOR, f"coordinator restore {team.carry_log('carol', OPERATOR)}")
     for name in ("alice", "bob", "carol"):
         team.run(name, "list")
-    eventually((folder / "published/widget@1.0.quorumseal.json").exists)
+    eventually((directory / "published/widget@1.0.quorumseal.json").exists)
 
     team.run(OPERATOR, "coordinator rotate-key")
     for name in ("alice", "bob"):
         team.run(name, "policy sign --yes")
-    assert team.run(OPERATOR, "coordinator rotate-key --json").json["retired"] == [str(folder / "log.key")]
+    assert team.run(OPERATOR, "coordinator rotate-key --json").json["retired"] == [str(directory / "log.key")]
     team.stop()
-    (folder / "log.key").unlink()
+    (directory / "log.key").unlink()
     team.serve()
     team.release("2.0")
     team.publish("widget@2.0")
@@ -53,7 +53,7 @@ def test_a_lost_machine_comes_back_from_its_keys_an_old_backup_and_a_members_cop
 
 
 @pytest.mark.slow
-def test_a_log_moves_to_postgresql_where_a_copy_of_the_folder_stands_by(
+def test_a_log_moves_to_postgresql_where_a_copy_of_the_directory_stands_by(
     team: ProcessOrg, postgresql_url: str
 ) -> None:
     second = free_address()
@@ -70,7 +70,7 @@ def test_a_log_moves_to_postgresql_where_a_copy_of_the_folder_stands_by(
     team.run(OPERATOR, "coordinator backup move.backup")
     team.run(OPERATOR, f"coordinator restore move.backup --database {postgresql_url}")
     settings = (
-        shutil.copytree(team.machine(OPERATOR) / FOLDER, team.machine("standby") / FOLDER)
+        shutil.copytree(team.machine(OPERATOR) / DIRECTORY, team.machine("standby") / DIRECTORY)
         / "coordinator.toml"
     )
     settings.write_text(settings.read_text().replace(f'listen = "{first}"', f'listen = "{second}"'))
@@ -90,7 +90,7 @@ def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_i
     team: ProcessOrg,
 ) -> None:
     set_up()
-    team.found(policy=(FOLDER / "policy.toml").read_text().replace('window = "10m"', 'window = "1s"'))
+    team.found(policy=(DIRECTORY / "policy.toml").read_text().replace('window = "10m"', 'window = "1s"'))
     team.release("1.0")
     team.stop()
     shutil.rmtree(team.machine(OPERATOR))
@@ -108,4 +108,4 @@ def test_a_break_glass_verifies_by_the_old_trust_file_although_the_coordinator_i
     for version, options in (("1.1", "--allow-break-glass"), ("1.0", "")):
         team.publish(f"widget@{version}")
         assert team.verify(version, options).exit == 0
-    assert (team.machine("new") / FOLDER / "published/widget@1.0.quorumseal.json").exists()
+    assert (team.machine("new") / DIRECTORY / "published/widget@1.0.quorumseal.json").exists()

@@ -15,23 +15,23 @@ from coordinator.storage.storage import Storage
 from quorumseal.errors import UserFacingError
 from tests.harness.in_memory_org import InMemoryOrg
 from tests.harness.operator_cli import (
-    FOLDER,
+    DIRECTORY,
     THREE,
     copy_log,
-    office_of_yesterday,
+    org_of_yesterday,
     set_up,
     set_up_founded,
     settings,
     type_in,
 )
 
-DATABASE = FOLDER / "coordinator.db"
+DATABASE = DIRECTORY / "coordinator.db"
 
 
-def go_on_without_the_database(office: InMemoryOrg) -> None:
+def go_on_without_the_database(org: InMemoryOrg) -> None:
     """As if the coordinator had acknowledged one more release, which only agents still have."""
-    office.release("2.0")
-    HighWaterMark(settings().high_water_mark).raise_to(office.state.checkpoint)
+    org.release("2.0")
+    HighWaterMark(settings().high_water_mark).raise_to(org.state.checkpoint)
 
 
 def entries() -> int:
@@ -50,7 +50,7 @@ def take_database_of(organisation: str) -> None:
 
 def take_another_key(_: InMemoryOrg) -> None:
     type_in(f"coordinator init acme {THREE} --data-dir other")
-    Path("other/log.key").replace(FOLDER / "log.key")
+    Path("other/log.key").replace(DIRECTORY / "log.key")
 
 
 @pytest.mark.slow
@@ -61,8 +61,8 @@ def take_another_key(_: InMemoryOrg) -> None:
         (lambda _: DATABASE.unlink(), "coordinator.no_database", "restore FILE"),
         (lambda _: execute("DROP TABLE papers"), "coordinator.incomplete", "restore FILE"),
         (lambda _: execute("CREATE TABLE log_head (size)"), "coordinator.database_format", ""),
-        (lambda _: take_database_of("other"), "coordinator.other_organisation", ""),
-        (lambda _: (FOLDER / "log.key").unlink(), "usage.settings", "restore FILE status.json --new-log"),
+        (lambda _: take_database_of("other"), "coordinator.other_organization", ""),
+        (lambda _: (DIRECTORY / "log.key").unlink(), "usage.settings", "restore FILE status.json --new-log"),
         (take_another_key, "coordinator.log_key", "restore FILE status.json --new-log"),
     ],
 )
@@ -73,18 +73,18 @@ def test_a_database_that_it_cannot_go_on_with_is_refused_with_the_command_that_h
     with pytest.raises(UserFacingError) as refused, running(settings()):
         pass
     assert refused.value.code == code
-    command = settings().folder.complete(refused.value).command
-    assert command == (helps and f"quorumseal coordinator {helps} --data-dir {FOLDER}")
+    command = settings().directory.complete(refused.value).command
+    assert command == (helps and f"quorumseal coordinator {helps} --data-dir {DIRECTORY}")
 
 
 def test_a_backup_behind_the_high_water_mark_needs_an_agents_copy(database_url: str) -> None:
-    office = set_up_founded(f"--database {database_url}")
+    org = set_up_founded(f"--database {database_url}")
     type_in("coordinator backup monday")
-    go_on_without_the_database(office)
+    go_on_without_the_database(org)
     assert type_in("coordinator restore monday", ends=3).code == "log.rewound"
     assert type_in("coordinator restore first.transfer", ends=3).code == "log.rewound"
-    restored = type_in(f"coordinator restore first.transfer {copy_log(office, 'copy')} monday --json").json
-    assert (restored["entries"], restored["waits"]) == (office.state.size, True)
+    restored = type_in(f"coordinator restore first.transfer {copy_log(org, 'copy')} monday --json").json
+    assert (restored["entries"], restored["waits"]) == (org.state.size, True)
 
 
 @pytest.mark.slow
@@ -118,7 +118,7 @@ def test_a_missing_driver_is_added_the_way_the_program_was_installed(monkeypatch
 
 def test_a_log_that_another_key_signs_does_not_get_into_an_empty_database() -> None:
     set_up()
-    refused = type_in(f"coordinator restore {copy_log(office_of_yesterday(), 'forged')}", ends=3)
+    refused = type_in(f"coordinator restore {copy_log(org_of_yesterday(), 'forged')}", ends=3)
     assert (refused.code, entries()) == ("coordinator.log_key", 0)
 
 
@@ -140,14 +140,14 @@ def test_a_running_coordinators_database_and_key_are_not_replaced(words: str) ->
     ("words", "code"),
     [
         ("missing", "usage.file"),
-        (f"{FOLDER}/coordinator.toml", "backup.unusable"),
+        (f"{DIRECTORY}/coordinator.toml", "backup.unusable"),
         ("first.transfer --address a.example", "usage.arguments"),
         ("first.transfer --data-dir empty", "usage.settings"),
         ("first.transfer others", "usage.arguments"),
         ("others others", "usage.arguments"),
-        ("others", "coordinator.other_organisation"),
+        ("others", "coordinator.other_organization"),
         ("others --new-log --no-status --data-dir empty", "backup.unusable"),
-        ("cut --new-log --no-status --data-dir empty", "parcel.damaged"),
+        ("cut --new-log --no-status --data-dir empty", "transfer.damaged"),
     ],
 )
 def test_a_refused_restore_changes_nothing(words: str, code: str) -> None:
@@ -160,14 +160,14 @@ def test_a_refused_restore_changes_nothing(words: str, code: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("is_folder_left", [True, False])
-def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_folder_left: bool) -> None:
-    if is_folder_left:
+@pytest.mark.parametrize("is_directory_left", [True, False])
+def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_directory_left: bool) -> None:
+    if is_directory_left:
         go_on_without_the_database(set_up_founded())
-        (FOLDER / "log.key").unlink()
+        (DIRECTORY / "log.key").unlink()
     else:
-        copy_log(office_of_yesterday(), "first.transfer")
-    place = "" if is_folder_left else "--listen 127.0.0.1:0"
+        copy_log(org_of_yesterday(), "first.transfer")
+    place = "" if is_directory_left else "--listen 127.0.0.1:0"
     lines = type_in(f"coordinator restore first.transfer --new-log --no-status {place} --json").json[
         "invitations"
     ]
@@ -178,8 +178,8 @@ def test_a_new_log_needs_neither_the_key_nor_the_end_of_the_old_one(is_folder_le
 
 
 def test_a_copy_is_restored_beside_a_coordinator_that_hangs(monkeypatch: pytest.MonkeyPatch) -> None:
-    office = set_up_founded()
+    org = set_up_founded()
     monkeypatch.setattr("coordinator.server.monitoring_server._MAX_SECONDS", 0.01)
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        (FOLDER / "health-address").write_text(f"127.0.0.1:{silent.getsockname()[1]}")
-        assert "quorumseal doctor" in type_in(f"coordinator restore {copy_log(office, 'log.transfer')}").text
+        (DIRECTORY / "health-address").write_text(f"127.0.0.1:{silent.getsockname()[1]}")
+        assert "quorumseal doctor" in type_in(f"coordinator restore {copy_log(org, 'log.transfer')}").text

@@ -39,7 +39,7 @@ def test_without_a_terminal_the_demo_plays_all_roles_verifies_and_leaves_no_key_
     left = {path.name for path in temporary.glob("*/*")}
     assert left == {"my-tool@2.1.quorumseal.json", "status.json", "trust.json"}
     assert "is my-tool 2.1" in team.run("elsewhere", verify).text
-    team.run("elsewhere", verify.removesuffix("--allow-drill"), ends=3)
+    team.run("elsewhere", verify.removesuffix("--allow-demo"), ends=3)
 
 
 @pytest.mark.slow

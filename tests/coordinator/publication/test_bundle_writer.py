@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Folders get what callers get, and are tried again until they have it."""
+"""Directories get what callers get, and are tried again until they have it."""
 
 import shutil
 from collections.abc import Iterator
@@ -22,8 +22,8 @@ on_sqlite = pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
 
 
 @contextmanager
-def publishing(desk: DatabaseOrg, *folders: Path) -> Iterator[BundleWriter]:
-    with closing(BundleWriter(desk.writer, folders)) as publisher:
+def publishing(db_org: DatabaseOrg, *directories: Path) -> Iterator[BundleWriter]:
+    with closing(BundleWriter(db_org.writer, directories)) as publisher:
         publisher.start()
         yield publisher
 
@@ -35,30 +35,30 @@ def _patience(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def written(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """The names that were given to a folder, in order."""
+    """The names that were given to a directory, in order."""
     names: list[str] = []
     for method in (PublishDirectory.add, PublishDirectory.replace):
 
-        def record(folder: PublishDirectory, name: str, data: bytes, write: object = method) -> None:
+        def record(directory: PublishDirectory, name: str, data: bytes, write: object = method) -> None:
             names.append(name)
-            write(folder, name, data)  # type: ignore[operator]
+            write(directory, name, data)  # type: ignore[operator]
 
         monkeypatch.setattr(PublishDirectory, method.__name__, record)
     return names
 
 
-def test_a_release_is_published_once_it_is_witnessed(desk: DatabaseOrg, tmp_path: Path) -> None:
-    with publishing(desk, tmp_path / "web") as publisher:
+def test_a_release_is_published_once_it_is_witnessed(db_org: DatabaseOrg, tmp_path: Path) -> None:
+    with publishing(db_org, tmp_path / "web") as publisher:
         with refuses("status.missing"):
             publisher.get_published(None)
-        desk.look()
+        db_org.look()
         for version in ("1.0", "2.0"):
-            asked = desk.approve(desk.ask(version=version))
+            asked = db_org.approve(db_org.ask(version=version))
             with refuses("release.unwitnessed"):
                 publisher.get_published(asked.digest)
-            desk.look()
+            db_org.look()
             published = publisher.get_published(asked.digest)
-            assert (published.bundle, published.status) == (desk.bundle(asked), desk.status_file())
+            assert (published.bundle, published.status) == (db_org.bundle(asked), db_org.status_file())
             assert published.places == (f"{tmp_path}/web/widget@{version}.quorumseal.json",)
             assert Path(published.places[0]).read_bytes() == published.bundle
             assert (tmp_path / "web" / "status.json").read_bytes() == published.status
@@ -66,43 +66,43 @@ def test_a_release_is_published_once_it_is_witnessed(desk: DatabaseOrg, tmp_path
 
 @on_sqlite
 def test_the_status_comes_first_and_after_a_restart_only_what_is_new(
-    desk: DatabaseOrg, tmp_path: Path, written: list[str]
+    db_org: DatabaseOrg, tmp_path: Path, written: list[str]
 ) -> None:
     for version in ("1.0", "2.0"):
-        desk.release(version)
+        db_org.release(version)
         written.clear()
-        with publishing(desk, tmp_path / "web") as publisher:
+        with publishing(db_org, tmp_path / "web") as publisher:
             publisher.get_published(None)
         assert written == ["status.json", f"widget@{version}.quorumseal.json", ".quorumseal-delivered"]
 
 
 @on_sqlite
 @pytest.mark.parametrize("bookmark", [None, b"8 of another history\n", b"9" * 300, b"\xff"])
-def test_an_emptied_folder_gets_the_bundles_of_all_logs(
-    desk: DatabaseOrg, tmp_path: Path, bookmark: bytes | None, monkeypatch: pytest.MonkeyPatch
+def test_an_emptied_directory_gets_the_bundles_of_all_logs(
+    db_org: DatabaseOrg, tmp_path: Path, bookmark: bytes | None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("coordinator.publication.bundle_writer._ENTRIES_PER_READ", 3)
-    first = desk.release()
-    desk.change(log=witnessed_log(origin="log.acme.example/2"))
-    second = desk.release("2.0")
+    first = db_org.release()
+    db_org.change(log=witnessed_log(origin="log.acme.example/2"))
+    second = db_org.release("2.0")
     if bookmark is not None:
         PublishDirectory(tmp_path / "web").replace(".quorumseal-delivered", bookmark)
-    with publishing(desk, tmp_path / "web") as publisher:
+    with publishing(db_org, tmp_path / "web") as publisher:
         publisher.get_published(None)
     found = [each.read_bytes() for each in sorted((tmp_path / "web").glob("widget*"))]
-    assert found == [desk.bundle(first), desk.bundle(second)]
+    assert found == [db_org.bundle(first), db_org.bundle(second)]
 
 
 @pytest.mark.slow
 @on_sqlite
-def test_a_folder_that_fails_is_no_place_stops_no_other_and_is_tried_again(
-    desk: DatabaseOrg, tmp_path: Path
+def test_a_directory_that_fails_is_no_place_stops_no_other_and_is_tried_again(
+    db_org: DatabaseOrg, tmp_path: Path
 ) -> None:
     (tmp_path / "bad").touch()
-    asked = desk.release()
-    with publishing(desk, tmp_path / "bad", tmp_path / "good") as publisher:
+    asked = db_org.release()
+    with publishing(db_org, tmp_path / "bad", tmp_path / "good") as publisher:
         assert [Path(each).parent.name for each in publisher.get_published(asked.digest).places] == ["good"]
-        assert [each.code for each in publisher.obstacles()] == ["publication.folder"]
+        assert [each.code for each in publisher.obstacles()] == ["publication.directory"]
         (tmp_path / "bad").unlink()
         eventually(lambda: not publisher.obstacles())
         assert len(publisher.get_published(asked.digest).places) == 2
@@ -111,23 +111,23 @@ def test_a_folder_that_fails_is_no_place_stops_no_other_and_is_tried_again(
 
 
 @on_sqlite
-def test_a_revocation_is_in_the_status_before_any_witness_has_seen_it(desk: DatabaseOrg) -> None:
-    desk.release()
-    with publishing(desk) as publisher:
-        assert not open_status(publisher.get_published(None).status, desk.trust).revocations
-        desk.release(action="revoke", witness="")
-        assert open_status(publisher.get_published(None).status, desk.trust).revocations
+def test_a_revocation_is_in_the_status_before_any_witness_has_seen_it(db_org: DatabaseOrg) -> None:
+    db_org.release()
+    with publishing(db_org) as publisher:
+        assert not open_status(publisher.get_published(None).status, db_org.trust).revocations
+        db_org.release(action="revoke", witness="")
+        assert open_status(publisher.get_published(None).status, db_org.trust).revocations
 
 
 @on_sqlite
-def test_the_status_is_signed_anew_but_not_for_a_log_that_was_set_back(desk: DatabaseOrg) -> None:
-    desk.release()
-    with publishing(desk) as publisher:
+def test_the_status_is_signed_anew_but_not_for_a_log_that_was_set_back(db_org: DatabaseOrg) -> None:
+    db_org.release()
+    with publishing(db_org) as publisher:
         for _ in range(2):
-            desk.wait(DAY)
-            assert open_status(publisher.get_published(None).status, desk.trust).signed_at == desk.now
-        later = Checkpoint(desk.state.policy.log.origin, 99, bytes(32))
-        desk.writer.cosign(sign_checkpoint(later, secret("log"))).exception()
+            db_org.wait(DAY)
+            assert open_status(publisher.get_published(None).status, db_org.trust).signed_at == db_org.now
+        later = Checkpoint(db_org.state.policy.log.origin, 99, bytes(32))
+        db_org.writer.cosign(sign_checkpoint(later, secret("log"))).exception()
         with refuses("log.rewound"):
             publisher.get_published(None)
 
@@ -135,11 +135,11 @@ def test_the_status_is_signed_anew_but_not_for_a_log_that_was_set_back(desk: Dat
 @on_sqlite
 @pytest.mark.parametrize(("ahead", "believed"), [(DAY / 4, 0), (3 * DAY, 1), (1000 * DAY, 0)])
 def test_a_clock_that_nobody_has_confirmed_dates_the_status_only_over_a_holiday(
-    desk: DatabaseOrg, ahead: timedelta, believed: int
+    db_org: DatabaseOrg, ahead: timedelta, believed: int
 ) -> None:
-    desk.release()
-    desk.stop()
-    desk.clock_error = ahead
-    desk.restart(agreed=False)
-    status = open_status(BundleWriter(desk.writer, []).get_published(None).status, desk.trust)
-    assert status.signed_at == desk.now + believed * ahead
+    db_org.release()
+    db_org.stop()
+    db_org.clock_error = ahead
+    db_org.restart(agreed=False)
+    status = open_status(BundleWriter(db_org.writer, []).get_published(None).status, db_org.trust)
+    assert status.signed_at == db_org.now + believed * ahead

@@ -17,7 +17,7 @@ from quorumseal.addon_api.host import AddOnHost
 from quorumseal.errors import UserFacingError
 from tests.harness.database_org import eventually
 from tests.harness.documents import sign
-from tests.harness.operator_cli import FOLDER, add_setting, set_up, set_up_founded, settings
+from tests.harness.operator_cli import DIRECTORY, add_setting, set_up, set_up_founded, settings
 
 pytestmark = pytest.mark.slow
 
@@ -43,7 +43,7 @@ def test_metrics_are_served_only_where_the_settings_ask_for_them() -> None:
 def test_a_place_that_takes_no_bundles_is_a_fault_of_health_and_a_metric() -> None:
     set_up_founded()
     add_setting('metrics = "127.0.0.1:0"')
-    (FOLDER / "published").write_text("no folder")
+    (DIRECTORY / "published").write_text("no directory")
     with running(settings()) as coordinator:
         (fault,) = eventually(lambda: coordinator.health().faults)
         status, health = get(coordinator, "/health")
@@ -53,9 +53,9 @@ def test_a_place_that_takes_no_bundles_is_a_fault_of_health_and_a_metric() -> No
 
 def test_another_coordinator_that_has_the_noted_port_by_now_is_not_taken_for_this_one() -> None:
     set_up()
-    FOLDER.rename("first")
+    DIRECTORY.rename("first")
     with running(set_up()):
-        (FOLDER / "coordinator.toml").write_text(Path("first/coordinator.toml").read_text())
+        (DIRECTORY / "coordinator.toml").write_text(Path("first/coordinator.toml").read_text())
         assert fetch_health(settings()) is None
 
 
@@ -83,15 +83,15 @@ def test_a_renewed_certificate_is_shown_once_its_key_is_there_too() -> None:
 
 
 def test_an_add_on_submits_a_statement_and_reads_it_in_the_log() -> None:
-    office = set_up_founded()
+    org = set_up_founded()
     with running(settings()) as coordinator:
         host: AddOnHost = coordinator.host
         coordinator.writer.clock.record_agreement()
-        office.now = coordinator.writer.clock.now()
-        asked = office.draft(version="2.0")
+        org.now = coordinator.writer.clock.now()
+        asked = org.draft(version="2.0")
         host.submit(sign(asked, "rita"), [])
         with host.log(wait_seconds=60) as (state, _):
-            assert list(state.open) == [office.submit(sign(asked, "rita")).digest]
+            assert list(state.open) == [org.submit(sign(asked, "rita")).digest]
 
 
 def test_systemd_hears_what_it_has_asked_for(monkeypatch: pytest.MonkeyPatch) -> None:

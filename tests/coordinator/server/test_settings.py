@@ -7,9 +7,9 @@ import pytest
 from coordinator.process.logging_setup import LoggingFormat
 from coordinator.server.settings import change_setting
 from quorumseal.errors import UserFacingError
-from tests.harness.operator_cli import FOLDER, add_setting, set_up, settings
+from tests.harness.operator_cli import DIRECTORY, add_setting, set_up, settings
 
-FILE = FOLDER / "coordinator.toml"
+FILE = DIRECTORY / "coordinator.toml"
 
 
 def write_setting(line: str) -> None:
@@ -17,14 +17,18 @@ def write_setting(line: str) -> None:
     add_setting(line)
 
 
-def test_paths_begin_in_the_folder_and_an_add_ons_table_is_left_to_it() -> None:
+def test_paths_begin_in_the_directory_and_an_add_ons_table_is_left_to_it() -> None:
     set_up()
     for line in ('publish_to = ["a", "/srv/b"]', 'database = "sqlite:///x.db"', 'log_format = "json"'):
         write_setting(line)
     add_setting('[notifications]\nanything = "goes"')
-    read, folder = settings(), FOLDER.absolute()
-    assert (read.publish_to, read.database) == ((folder / "a", Path("/srv/b")), str(folder / "x.db"))
-    assert (read.high_water_mark.parent, read.log_format, read.metrics) == (folder, LoggingFormat.JSON, None)
+    read, directory = settings(), DIRECTORY.absolute()
+    assert (read.publish_to, read.database) == ((directory / "a", Path("/srv/b")), str(directory / "x.db"))
+    assert (read.high_water_mark.parent, read.log_format, read.metrics) == (
+        directory,
+        LoggingFormat.JSON,
+        None,
+    )
 
 
 @pytest.mark.parametrize(
@@ -56,7 +60,7 @@ def test_a_changed_setting_leaves_comments_and_all_others(written: str) -> None:
     set_up()
     write_setting(f"log_key = {written}  # mine")
     before = FILE.read_text()
-    change_setting(settings().folder, "log_key", ["a\\1", 'b"'])
+    change_setting(settings().directory, "log_key", ["a\\1", 'b"'])
     assert settings().log_key == ("a\\1", 'b"')
     assert FILE.read_text() == before.replace(f"{written}  # mine", '["a\\\\1", "b\\""]  # mine')
 

@@ -129,7 +129,7 @@ def test_two_coordinators_may_meet_on_an_empty_database(database_url: str) -> No
     [
         ("CREATE TABLE log_head (size INTEGER)", "coordinator.database_format"),
         ("UPDATE identity SET version = 99", "coordinator.database_format"),
-        ("UPDATE identity SET organisation = 'zebra'", "coordinator.other_organisation"),
+        ("UPDATE identity SET organization = 'zebra'", "coordinator.other_organization"),
         ("DROP TABLE labels", "coordinator.incomplete"),
         ("DELETE FROM identity", "coordinator.incomplete"),
         ("DELETE FROM head", "coordinator.incomplete"),
@@ -167,7 +167,7 @@ def test_nothing_is_made_unless_that_is_asked_for(database_url: str, tmp_path: P
         ("mysql://db.example/log", "usage.database"),
         ("postgresql://alice:se@cret@db.example/log", "usage.database"),
         ("postgresql://alice:secret@127.0.0.1:1/log", "coordinator.cannot_write"),
-        ("/no/such/folder/log.db", "coordinator.cannot_write"),
+        ("/no/such/directory/log.db", "coordinator.cannot_write"),
     ],
 )
 def test_an_address_that_leads_nowhere_is_refused_without_its_password(database: str, code: str) -> None:

@@ -30,10 +30,10 @@ def ask(version: str, batch: Batch) -> str:
     return asked.digest
 
 
-def main(database: str, folder: str) -> None:
+def main(database: str, directory: str) -> None:
     clock, storage = LogClock(), Storage(database, "acme", create=True)
     clock.record_agreement()
-    writer = Writer(storage, lambda: [secret("log")], clock=clock, high_water_mark=Path(folder, "mark"))
+    writer = Writer(storage, lambda: [secret("log")], clock=clock, high_water_mark=Path(directory, "mark"))
     writer.start()
     for number in count():
         for answer in [writer.run(partial(ask, f"{os.getpid()}.{number}.{each}")) for each in range(4)]:

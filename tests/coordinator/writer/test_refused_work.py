@@ -20,26 +20,26 @@ from tests.harness.keys import secret
 DISK_FULL = CannotWriteError("No space left on device")
 
 
-def test_work_that_begins_a_log_cannot_also_append_to_the_previous_log(desk: DatabaseOrg) -> None:
+def test_work_that_begins_a_log_cannot_also_append_to_the_previous_log(db_org: DatabaseOrg) -> None:
     """No checkpoint would cover the last entry of the previous log."""
-    proposal = desk.propose(log=witnessed_log(origin="log.acme.example/2"))
+    proposal = db_org.propose(log=witnessed_log(origin="log.acme.example/2"))
 
     def append_and_begin(batch: Batch) -> None:
-        batch.step.submit(sign(desk.draft(), "rita"))
+        batch.step.submit(sign(db_org.draft(), "rita"))
         batch.step.adopt(proposal)
 
     with pytest.raises(ValueError, match="begins a log"):
-        desk.writer.run(append_and_begin).result()
-    desk.check_stored()
+        db_org.writer.run(append_and_begin).result()
+    db_org.check_stored()
 
 
 def test_a_policy_whose_log_key_is_missing_is_refused_without_an_outage(
-    desk: DatabaseOrg, caplog: pytest.LogCaptureFixture
+    db_org: DatabaseOrg, caplog: pytest.LogCaptureFixture
 ) -> None:
     with refuses("coordinator.log_key"):
-        desk.change(log=witnessed_log(by="log/lost"))
+        db_org.change(log=witnessed_log(by="log/lost"))
     assert [record for record in caplog.records if record.levelno >= logging.CRITICAL] == []
-    desk.check_stored()
+    db_org.check_stored()
 
 
 def test_a_writer_does_not_start_on_a_database_file_that_it_cannot_write(
@@ -54,10 +54,10 @@ def test_a_writer_does_not_start_on_a_database_file_that_it_cannot_write(
 
 
 def test_an_outage_lasts_until_the_disk_has_room_again(
-    desk: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
+    db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """An empty commit succeeds even on a full disk, so it must not end the outage."""
-    writer, check_room = desk.writer, Mock(side_effect=DISK_FULL)
+    writer, check_room = db_org.writer, Mock(side_effect=DISK_FULL)
     with monkeypatch.context() as patch:
         patch.setattr(writer.storage.engines, "check_room", check_room)
         writer.run(lambda _: writer._record_failure(DISK_FULL)).result()

@@ -26,8 +26,8 @@ on_postgresql = pytest.mark.parametrize("database_url", ["postgresql"], indirect
 
 
 @contextmanager
-def busy_writer(database: str, folder: Path) -> Iterator["subprocess.Popen[str]"]:
-    command = [sys.executable, "-m", "tests.coordinator.writer.busy_writer", database, str(folder)]
+def busy_writer(database: str, directory: Path) -> Iterator["subprocess.Popen[str]"]:
+    command = [sys.executable, "-m", "tests.coordinator.writer.busy_writer", database, str(directory)]
     with subprocess.Popen(
         command, stdout=subprocess.PIPE, text=True, cwd=Path(__file__).parents[3]
     ) as process:
@@ -38,61 +38,63 @@ def busy_writer(database: str, folder: Path) -> Iterator["subprocess.Popen[str]"
 
 
 @pytest.mark.parametrize("database_url", ["sqlite"], indirect=True)
-def test_a_file_has_one_coordinator(desk: DatabaseOrg) -> None:
+def test_a_file_has_one_coordinator(db_org: DatabaseOrg) -> None:
     with refuses("coordinator.running"):
-        desk.start()
-    desk.release()
+        db_org.start()
+    db_org.release()
 
 
 @on_postgresql
-def test_a_standby_takes_no_work_until_the_writer_has_gone(desk: DatabaseOrg) -> None:
-    standby, asked = desk.start(has_mark=False), desk.ask()
+def test_a_standby_takes_no_work_until_the_writer_has_gone(db_org: DatabaseOrg) -> None:
+    standby, asked = db_org.start(has_mark=False), db_org.ask()
     with refuses("coordinator.standby"):
         standby.run(lambda _: None).result()
     assert [each.writes for each in standby.storage.coordinators()] == [True, False]
-    desk.writer.close()
+    db_org.writer.close()
     eventually(lambda: standby.is_serving)
-    desk.writer = standby
-    desk.approve(asked)
-    desk.check_stored()
+    db_org.writer = standby
+    db_org.approve(asked)
+    db_org.check_stored()
 
 
 @on_postgresql
 def test_a_writer_whose_session_ends_in_a_batch_acknowledges_nothing_and_comes_back(
-    desk: DatabaseOrg,
+    db_org: DatabaseOrg,
 ) -> None:
     ending = "SELECT pg_terminate_backend(pg_backend_pid())"
     with refuses("coordinator.cannot_write"):
-        desk.writer.run(lambda batch: batch.transaction.connection.exec_driver_sql(ending)).result()
-    eventually(lambda: desk.writer.is_serving)
-    desk.release()
-    desk.check_stored()
+        db_org.writer.run(lambda batch: batch.transaction.connection.exec_driver_sql(ending)).result()
+    eventually(lambda: db_org.writer.is_serving)
+    db_org.release()
+    db_org.check_stored()
 
 
 @on_postgresql
 def test_a_writer_does_not_wait_for_ever_for_a_database_that_is_silent(
-    desk: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
+    db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 0.5)
     silence = "SET client_connection_check_interval = 100", "SELECT pg_sleep(1000)"
     with refuses("coordinator.cannot_write"):
-        desk.writer.run(lambda batch: [*map(batch.transaction.connection.exec_driver_sql, silence)]).result()
+        db_org.writer.run(
+            lambda batch: [*map(batch.transaction.connection.exec_driver_sql, silence)]
+        ).result()
     monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 8)
-    eventually(lambda: desk.writer.is_serving)
+    eventually(lambda: db_org.writer.is_serving)
 
 
 @on_postgresql
 def test_a_standby_ends_a_writer_that_froze_where_no_timeout_of_the_database_runs(
-    desk: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
+    db_org: DatabaseOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("coordinator.storage.writer_lock.GIVE_UP_SECONDS", 1000)  # frozen, too
-    standby, thawed = desk.start(has_mark=False), threading.Event()
+    standby, thawed = db_org.start(has_mark=False), threading.Event()
 
     def freeze(batch: Batch) -> None:
         batch.transaction.connection.exec_driver_sql("SET LOCAL idle_in_transaction_session_timeout = 0")
         thawed.wait()
 
-    frozen = desk.writer.run(freeze)
+    frozen = db_org.writer.run(freeze)
     try:
         eventually(lambda: standby.is_serving)
     finally:
@@ -102,28 +104,28 @@ def test_a_standby_ends_a_writer_that_froze_where_no_timeout_of_the_database_run
 
 
 @on_postgresql
-def test_a_session_that_locks_the_log_is_named(desk: DatabaseOrg) -> None:
-    with desk.writer.storage.engines.writing() as connection:
+def test_a_session_that_locks_the_log_is_named(db_org: DatabaseOrg) -> None:
+    with db_org.writer.storage.engines.writing() as connection:
         connection.exec_driver_sql("SET idle_in_transaction_session_timeout = 0; LOCK TABLE head")
-        (obstacle,) = eventually(desk.writer.obstacles)
+        (obstacle,) = eventually(db_org.writer.obstacles)
         assert "pg_terminate_backend" in obstacle.next_step
-    eventually(lambda: not desk.writer.obstacles())
-    desk.release()
+    eventually(lambda: not db_org.writer.obstacles())
+    db_org.release()
 
 
 @on_postgresql
-def test_a_writer_that_lacks_the_logs_key_gives_way_to_a_standby_that_has_it(desk: DatabaseOrg) -> None:
-    desk.stop()
+def test_a_writer_that_lacks_the_logs_key_gives_way_to_a_standby_that_has_it(db_org: DatabaseOrg) -> None:
+    db_org.stop()
     with (
-        closing(Storage(desk.database, "acme")) as storage,
+        closing(Storage(db_org.database, "acme")) as storage,
         closing(Writer(storage, list, clock=LogClock())) as keyless,
     ):
         keyless.start()
         assert keyless.is_serving
-        desk.writer = desk.start()
-        eventually(lambda: desk.writer.is_serving)
+        db_org.writer = db_org.start()
+        eventually(lambda: db_org.writer.is_serving)
         assert [each.code for each in keyless.obstacles()] == ["coordinator.log_key"]
-        desk.release()
+        db_org.release()
 
 
 def test_a_standby_whose_clock_is_right_takes_over_from_a_writer_whose_clock_is_wrong(
@@ -172,9 +174,9 @@ def test_a_frozen_writer_is_replaced_and_writes_nothing_when_it_thaws(
     check_kept(postgresql_url, tmp_path / "second", acknowledged)
 
 
-def check_kept(database: str, folder: Path, acknowledged: list[str]) -> None:
+def check_kept(database: str, directory: Path, acknowledged: list[str]) -> None:
     with closing(Storage(database, "acme")) as storage:
-        assert find_rewind(storage, folder / "mark") is None
+        assert find_rewind(storage, directory / "mark") is None
         with storage.reading() as transaction:
             head = load_head(transaction)
             assert head is not None

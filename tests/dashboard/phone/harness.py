@@ -44,7 +44,7 @@ from tests.harness.documents import (
     subject,
 )
 from tests.harness.grpc_org import GrpcOrg, now
-from tests.harness.in_memory_org import POLICY, TERMS, founding
+from tests.harness.in_memory_org import POLICY, SETTINGS, founding
 from tests.harness.keys import secret
 
 SCRIPT: Final = Finding(
@@ -87,10 +87,10 @@ class PhoneHarness(GrpcOrg):
             rule("hold", _TWO, _ASKERS),
             rule("break-glass", (need("engineering", 2),), _ASKERS, veto=names("product")),
         )
-        terms = replace(TERMS, veto_window=veto_window).to_json()
+        settings = replace(SETTINGS, veto_window=veto_window).to_json()
         self.writer.clock.record_agreement()
         self.writer.run(
-            lambda batch: batch.step.adopt(founding(at=now(), signers=signers, rules=rules, notes=terms))
+            lambda batch: batch.step.adopt(founding(at=now(), signers=signers, rules=rules, notes=settings))
         ).result()
         self.host = CoordinatorHost(self.writer, BundleWriter(self.writer, ()), Path("coordinator.toml"))
         app = make_app(self.host, PagesSettings(approval_page=PAGE))

@@ -25,12 +25,12 @@ class Agent:
 
     def __init__(self, origin: str) -> None:
         pia = replace(signer("pia", "security"), keys=(replace(key("pia/phone"), application=origin),))
-        self._office = InMemoryOrg(signers=(*(each for each in POLICY.signers if each.name != "bob"), pia))
+        self._org = InMemoryOrg(signers=(*(each for each in POLICY.signers if each.name != "bob"), pia))
         self.troubles: list[str] = []
 
     @contextmanager
     def log(self) -> Iterator[Any]:
-        yield self._office.state, self._office.store
+        yield self._org.state, self._org.store
 
     def report(self, _add_on: str, _about: str, trouble: UserFacingError | None) -> bool:
         self.troubles += [trouble.reason] if trouble else []

@@ -18,12 +18,12 @@ from coordinator.membership.operations import invite
 from quorumseal.frozen import replace
 from quorumseal.proofs.signatures.dsse import Envelope
 from quorumseal.proofs.signatures.keys import PrivateKey
-from quorumseal_addons.dashboard.phone.handlers import take_decision, take_enrolment
+from quorumseal_addons.dashboard.phone.handlers import take_decision, take_enrollment
 from quorumseal_addons.dashboard.phone.routes import MAX_BODY_BYTES
 from tests.dashboard.phone.harness import PhoneHarness
 from tests.harness.authenticators import PAGE
 from tests.harness.documents import approval
-from tests.harness.grpc_org import enrolment_of, now, refusal_of
+from tests.harness.grpc_org import enrollment_of, error_of, now
 
 
 def call(acme: PhoneHarness, path: str, sent: Envelope | bytes | None = None, origin: str = PAGE) -> Any:
@@ -58,7 +58,7 @@ def test_the_relay_takes_only_what_a_listed_passkey_has_signed(by: str, acme: Ph
     assert call(acme, "decisions", sent) == {"code": "phone.not_asked"}
 
 
-@pytest.mark.parametrize("path", ["decisions", "enrolments"])
+@pytest.mark.parametrize("path", ["decisions", "enrollments"])
 def test_a_body_is_small_and_well_formed(path: str, acme: PhoneHarness) -> None:
     assert call(acme, path, b" " * (MAX_BODY_BYTES + 1)) == {"code": "phone.too_large"}
     assert call(acme, path, b"[" * 1000) == {"code": "phone.too_large"}
@@ -77,7 +77,7 @@ def count_function_calls(work: Callable[[], object]) -> int:
     return next(calls)
 
 
-@pytest.mark.parametrize("path", ["decisions", "enrolments"])
+@pytest.mark.parametrize("path", ["decisions", "enrollments"])
 @pytest.mark.parametrize("place", ["body", "payload"])
 def test_an_unauthenticated_request_cannot_make_the_relay_parse_many_values(
     path: str, place: str, acme: PhoneHarness
@@ -85,16 +85,18 @@ def test_an_unauthenticated_request_cannot_make_the_relay_parse_many_values(
     body = b"[" + b'{"a":1},' * 80_000 + b"1]"
     if place == "payload":
         decision = approval("pia/phone", acme.start(), now(), "product")
-        enrollment = enrolment_of("zoe/phone", invitation_key(acme, "zoe", PAGE), agent_key=None)
+        enrollment = enrollment_of("zoe/phone", invitation_key(acme, "zoe", PAGE), agent_key=None)
         forged = replace(decision if path == "decisions" else enrollment, payload=body)
         body = json.dumps({"envelope": forged.to_json(), "attachments": []}).encode()
     assert len(body) <= MAX_BODY_BYTES
     take = (
-        partial(take_decision, acme.host, PAGE) if path == "decisions" else partial(take_enrolment, acme.host)
+        partial(take_decision, acme.host, PAGE)
+        if path == "decisions"
+        else partial(take_enrollment, acme.host)
     )
     size = acme.state.size
-    refusal_of(take, body)  # The first call also imports modules and compiles queries.
-    assert count_function_calls(lambda: refusal_of(take, body)) < 80_000
+    error_of(take, body)  # The first call also imports modules and compiles queries.
+    assert count_function_calls(lambda: error_of(take, body)) < 80_000
     assert acme.state.size == size
 
 
@@ -110,23 +112,23 @@ def test_half_sent_bodies_stop_no_decision(acme: PhoneHarness) -> None:
 
 def test_a_changed_page_gets_nothing_but_a_passkey_from_an_invitation(acme: PhoneHarness) -> None:
     key = invitation_key(acme, "zoe", PAGE)
-    with_agent, with_passkey = enrolment_of("zoe", key), enrolment_of("zoe/phone", key, agent_key=None)
-    assert refusal_of(acme.link(key).enroll, with_agent).code == "caller.unknown"
-    assert refusal_of(acme.host.enrol, with_agent).code == "enrolment.keys"
-    assert refusal_of(acme.host.enrol, enrolment_of("zoe/phone", key)).code == "enrolment.signature"
-    assert call(acme, "enrolments", enrolment_of("zoe", key, agent_key=None)) == {
-        "code": "enrolment.signature"
+    with_agent, with_passkey = enrollment_of("zoe", key), enrollment_of("zoe/phone", key, agent_key=None)
+    assert error_of(acme.link(key).enroll, with_agent).code == "caller.unknown"
+    assert error_of(acme.host.enroll, with_agent).code == "enrollment.keys"
+    assert error_of(acme.host.enroll, enrollment_of("zoe/phone", key)).code == "enrollment.signature"
+    assert call(acme, "enrollments", enrollment_of("zoe", key, agent_key=None)) == {
+        "code": "enrollment.signature"
     }
-    assert [call(acme, "enrolments", with_passkey) for _ in range(2)] == [{}, {}]
-    second = enrolment_of("zoe/2/phone", key, agent_key=None)
-    assert call(acme, "enrolments", second) == {"code": "invitation.used"}
+    assert [call(acme, "enrollments", with_passkey) for _ in range(2)] == [{}, {}]
+    second = enrollment_of("zoe/2/phone", key, agent_key=None)
+    assert call(acme, "enrollments", second) == {"code": "invitation.used"}
 
 
 @pytest.mark.parametrize(
-    ("page", "code"), [(None, "enrolment.voucher"), ("https://x.example", "enrolment.keys")]
+    ("page", "code"), [(None, "enrollment.voucher"), ("https://x.example", "enrollment.keys")]
 )
 def test_a_passkey_needs_an_invitation_to_its_own_page(
     page: str | None, code: str, acme: PhoneHarness
 ) -> None:
-    sent = enrolment_of("yan/phone", invitation_key(acme, "yan", page), agent_key=None)
-    assert call(acme, "enrolments", sent) == {"code": code}
+    sent = enrollment_of("yan/phone", invitation_key(acme, "yan", page), agent_key=None)
+    assert call(acme, "enrollments", sent) == {"code": code}

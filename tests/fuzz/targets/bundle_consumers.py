@@ -35,16 +35,16 @@ from tests.harness.keys import secret
 
 _UNSET: Final[dict[str, Any]] = dict.fromkeys(["bundle", "status", "product", "version"])
 _DEMANDS: Final = VerifyOptions(
-    at=AT, renamed=False, allow_break_glass=False, allow_drill=False, offline=True, **_UNSET
+    at=AT, renamed=False, allow_break_glass=False, allow_demo=False, offline=True, **_UNSET
 )
-_OFFICE: Final = AuditHarness()
-_BUNDLE: Final = _OFFICE.bundle(_OFFICE.release()).strip()
-_OFFICE.release(action="revoke")
-_STATUS: Final = _OFFICE.status_file().strip()
+_ORG: Final = AuditHarness()
+_BUNDLE: Final = _ORG.bundle(_ORG.release()).strip()
+_ORG.release(action="revoke")
+_STATUS: Final = _ORG.status_file().strip()
 
 
 def _export(status: str | None) -> set[object]:
-    options = Namespace(bundle="bundle", trust="trust", status=status, to="to", allow_drill=False, json=False)
+    options = Namespace(bundle="bundle", trust="trust", status=status, to="to", allow_demo=False, json=False)
     with patch.object(approvals_command, "datetime", Mock(now=lambda _: AT)):
         approvals_command.run(options)
     return {(each.name, each.read_bytes()) for each in Path("to").iterdir()}
@@ -69,7 +69,7 @@ def _ask_machine(_: str | None) -> set[object]:
 def _use(user: int, lines: list[bytes]) -> set[object]:
     """Return what is vouched for."""
     status = b"".join(statuses_in(lines)[-1:])
-    with TemporaryDirectory() as folder, chdir(folder), redirect_stdout(StringIO()) as screen:
+    with TemporaryDirectory() as directory, chdir(directory), redirect_stdout(StringIO()) as screen:
         for name, data in (
             ("trust", write_file(trust_in(lines[0]))),
             ("status", status),
@@ -91,9 +91,9 @@ def _honest(user: int) -> set[object]:
 
 
 def _audit(theft: CompromiseLevel, draft: bytes) -> None:
-    """This thief has overheard nothing: the drafts are of another history than the office's log."""
-    with open_scratch() as store, TemporaryDirectory() as folder, chdir(folder):
-        audit = AuditContext(Replay(_OFFICE.items(), store, at=AT), Period())
+    """This thief has overheard nothing: the drafts are of another history than the org's log."""
+    with open_scratch() as store, TemporaryDirectory() as directory, chdir(directory):
+        audit = AuditContext(Replay(_ORG.items(), store, at=AT), Period())
         lines = Attacker(theft).seal(draft)
         Path("file").write_bytes((statuses_in(lines) or lines)[-1])
         compare_document(audit, "file")

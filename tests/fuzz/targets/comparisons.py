@@ -24,8 +24,8 @@ _MAX_BYTES: Final = 4000
 def _compare_packages(wrapping: int, old: bytes, new: bytes) -> bool:
     (name, wrap), packages = _WRAPPINGS[wrapping], list[Package]()
     changes = DiffBuilder(None, until=math.inf)
-    with TemporaryDirectory() as folder:
-        for path, files in (f"{folder}/old", old), (f"{folder}/new", new):
+    with TemporaryDirectory() as directory:
+        for path, files in (f"{directory}/old", old), (f"{directory}/new", new):
             Path(path).write_bytes(wrap(files))
             packages.append(Package.open(path, name, None, math.inf))
         changes.add(*packages)
@@ -41,7 +41,7 @@ def _compare_packages(wrapping: int, old: bytes, new: bytes) -> bool:
 
 
 def _entry(name: str, text: bytes) -> bytes:
-    """A folder ends with ``/``, a link with ``@``, and what runs as its owner with ``*``."""
+    """A directory ends with ``/``, a link with ``@``, and what runs as its owner with ``*``."""
     if name.endswith("@"):
         return entry(name[:-1], kind=SYMTYPE, link=text.decode(errors="replace"))
     kind, mode = DIRTYPE if name.endswith("/") else REGTYPE, 0o4755 if name.endswith("*") else 0o755
@@ -51,8 +51,8 @@ def _entry(name: str, text: bytes) -> bytes:
 def _stack_layers(*layers: bytes) -> bool:
     """Check that each file of the top layer is shown, unless the image is refused."""
     tars = [tar(*(_entry(*file) for file in _files(layer).items())) for layer in layers]
-    with TemporaryDirectory() as folder:
-        (path := Path(folder, "image.tar")).write_bytes(image(*tars))
+    with TemporaryDirectory() as directory:
+        (path := Path(directory, "image.tar")).write_bytes(image(*tars))
         found = sandboxed_reader.read_inventory(str(path), path.name, until=math.inf)
     if found.incomplete or found.duplicates:
         return False

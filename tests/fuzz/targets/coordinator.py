@@ -52,25 +52,23 @@ from quorumseal_addons.release_key.threshold.key_manager import ThresholdKeyMana
 from tests.audit.harness import AuditHarness
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import MARKUP, Target, check_escaped, check_honest
-from tests.governance.harness import enrolment
+from tests.governance.harness import enrollment
 from tests.harness.documents import DAY, approval, subject
-from tests.harness.in_memory_org import ROLES, TERMS
+from tests.harness.in_memory_org import ROLES, SETTINGS
 from tests.harness.keys import key, secret
 from tests.harness.oidc_issuer import FakeOidcIssuer, rsa_key
 from tests.harness.org_with_findings import SCRIPT
 
 _Result = TypeVar("_Result")
-_FOLDER: Final = Path(mkdtemp())
-atexit.register(shutil.rmtree, _FOLDER, ignore_errors=True)
+_DIRECTORY: Final = Path(mkdtemp())
+atexit.register(shutil.rmtree, _DIRECTORY, ignore_errors=True)
 
-_JOBS: Final = FakeOidcIssuer().terms(machine="ci")
-_OFFICE: Final = AuditHarness(notes=replace(TERMS, jobs=_JOBS.jobs, accounts=_JOBS.accounts).to_json())
-_RELEASED: Final = _OFFICE.release()
-_OPEN: Final = _OFFICE.ask(version="2.0", notes=_OFFICE.because(MARKUP))
-_OFFICE.approve(
-    _OPEN, "alice", notes=_OFFICE.found(replace(SCRIPT, says=MARKUP, quotes=(MARKUP,)), why=MARKUP)
-)
-_NOW: Final = _OFFICE.now
+_JOBS: Final = FakeOidcIssuer().settings(machine="ci")
+_ORG: Final = AuditHarness(notes=replace(SETTINGS, jobs=_JOBS.jobs, accounts=_JOBS.accounts).to_json())
+_RELEASED: Final = _ORG.release()
+_OPEN: Final = _ORG.ask(version="2.0", notes=_ORG.because(MARKUP))
+_ORG.approve(_OPEN, "alice", notes=_ORG.found(replace(SCRIPT, says=MARKUP, quotes=(MARKUP,)), why=MARKUP))
+_NOW: Final = _ORG.now
 _PAGE: Final = key("bob/phone").application or ""
 
 
@@ -88,7 +86,7 @@ class _Site:
 
     def __init__(self, file: Path) -> None:
         self._storage = Storage(str(file), "acme", create=True)
-        import_log(self._storage, _OFFICE.items(), at=_NOW)
+        import_log(self._storage, _ORG.items(), at=_NOW)
         with self._storage.writing() as transaction:
             remember_location(transaction.connection)
             for name, page in ("erin", None), ("dan", _PAGE):
@@ -131,8 +129,8 @@ class _Site:
 @cache
 def _site_of(process: int) -> _Site:
     """No connection to SQLite may cross a fork."""
-    _FOLDER.mkdir(exist_ok=True)  # a copy of this process that failed has removed it
-    return _Site(_FOLDER / str(process))
+    _DIRECTORY.mkdir(exist_ok=True)  # a copy of this process that failed has removed it
+    return _Site(_DIRECTORY / str(process))
 
 
 @contextmanager
@@ -190,7 +188,7 @@ async def _call(site: _Site, method: str, header: str, message: bytes) -> None:
     )
     with (
         patch.object(ConcurrencySlot, "pause", ignore),
-        patch("coordinator.grpc_api.authentication.MAX_REFUSALS_PER_SECOND", 1e9),
+        patch("coordinator.grpc_api.authentication.MAX_ERRORS_PER_SECOND", 1e9),
         patch(
             "quorumseal_addons.ci.oidc_admission.fetch_keys",
             lambda _: {"first": rsa_key("first").public_key()},
@@ -216,8 +214,8 @@ def read_call(data: bytes) -> bool:
                     _write_call(method, message) if message.startswith(b"{") else message,
                 )
             )
-        except QuorumsealError as refusal:
-            code = refusal.code
+        except QuorumsealError as error:
+            code = error.code
         site.end_input(may_change=code in ("", "log.rewound"))  # a proof that entries were lost is kept
     assert not code.startswith("coordinator."), code
     is_invited = who == "erin" and method in ("GetInvitation", "Enroll")
@@ -227,12 +225,12 @@ def read_call(data: bytes) -> bool:
 
 
 def calls() -> Iterator[bytes]:
-    reason, policy = _OFFICE.because("Faster."), _OFFICE.state.policy.digest
+    reason, policy = _ORG.because("Faster."), _ORG.state.policy.digest
     block = KeyBlock(
         signer="rita", signed_at=_NOW, policy=policy, owner="rita", keys=frozenset({key("rita").id})
     )
-    asked, proposed = _OFFICE.draft(version="3.0", notes=reason), _OFFICE.propose().policy_payload
-    attached = b64encode(_OFFICE.attachments[reason["reason"]].data)
+    asked, proposed = _ORG.draft(version="3.0", notes=reason), _ORG.propose().policy_payload
+    attached = b64encode(_ORG.attachments[reason["reason"]].data)
     proposal = (
         b'\n<e0 %b>\n{"policy_payload":"<b0>","policy_signatures":<s1>,"root_signatures":[],"inherited":[]}'
         b'\n{"proposal":"<b2>"}'
@@ -251,7 +249,7 @@ def calls() -> Iterator[bytes]:
         ("ListRecords", b'{"product":"widget","page_size":1,"page_token":"99"}'),
         ("GetPublished", b'{"request":"%b"}' % _RELEASED.digest.encode()),
         ("ReadLog", b'{"origin":"log.acme.example/1","start":1,"wait_seconds":1}'),
-        ("Cosign", b'{"note":"%b"}' % b64encode(_OFFICE.cosignature("bob"))),
+        ("Cosign", b'{"note":"%b"}' % b64encode(_ORG.cosignature("bob"))),
         ("GetAttachment", b'{"digests":["%b"],"with_large":true}' % reason["reason"].encode()),
         ("GetPolicy", b"{}"),
         *(("PutProposal", proposed + proposal % by) for by in (b"alice", b"alice bob")),
@@ -259,7 +257,7 @@ def calls() -> Iterator[bytes]:
         ("GetInvitation", b"{}"),
         (
             "Enroll",
-            write_payload(enrolment("erin")) + b'\n{"enrolment":<e0 erin erin/witness erin/invitation>}',
+            write_payload(enrollment("erin")) + b'\n{"enrollment":<e0 erin erin/witness erin/invitation>}',
         ),
         ("CallAddOn", add_on % (b'{"answer":{"wrong_dealers":[]}}', b"key-shares")),
         ("CallAddOn", add_on % (b'{"names":["alice","bob"],"needed":2}', b"new-key-shares")),
@@ -322,11 +320,11 @@ def routes() -> Iterator[bytes]:
     ):
         yield b"GET %b%b\n" % (address.encode(), headers)
     yield b"OPTIONS /phone/decisions%baccess-control-request-method: POST\n\n" % headers
-    joins = write_payload(replace(enrolment("dan/phone", voucher="dan/invitation"), agent_key=None))
+    joins = write_payload(replace(enrollment("dan/phone", voucher="dan/invitation"), agent_key=None))
     for path, envelope in (
         (b"decisions", approval("bob/phone", _OPEN, _NOW, ROLES)),
         (
-            b"enrolments",
+            b"enrollments",
             join_envelopes(sign_payload(joins, secret(f"dan/{each}")) for each in ("phone", "invitation")),
         ),
     ):

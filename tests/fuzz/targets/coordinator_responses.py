@@ -34,12 +34,12 @@ from quorumseal.wire.time_budget import CoordinatorTimeBudget
 from quorumseal.wire.v1 import coordinator_pb2 as wire
 from signer_agent.agent import Agent
 from signer_agent.home.home import AgentHome, AgentSettings
-from signer_agent.organization.proposals import open_enrolments
+from signer_agent.organization.proposals import open_enrollments
 from signer_agent.releases.bundle_download import fetch_published
 from signer_agent.signing.pending_proposals import open_proposals
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import Target, check_honest, check_shown, refusing
-from tests.governance.harness import enrolment, first_proposal
+from tests.governance.harness import enrollment, first_proposal
 from tests.harness.agents import FakeTransport, branch_of, write_key
 from tests.harness.documents import DAY, START
 from tests.harness.in_memory_org import InMemoryOrg
@@ -47,29 +47,29 @@ from tests.harness.keys import secret
 
 _NEXT: Final = b"\n--\n"
 _HOME: Final = AgentHome(Path(mkdtemp()))
-atexit.register(shutil.rmtree, _HOME.folder, ignore_errors=True)
+atexit.register(shutil.rmtree, _HOME.directory, ignore_errors=True)
 
-_OFFICE: Final = InMemoryOrg(at=START - 1000 * DAY)  # a replica reads the real clock
-_FORK: Final = branch_of(_OFFICE)
+_ORG: Final = InMemoryOrg(at=START - 1000 * DAY)  # a replica reads the real clock
+_FORK: Final = branch_of(_ORG)
 _FORK.release("6.6")
-_RELEASED: Final = _OFFICE.release()
+_RELEASED: Final = _ORG.release()
 _FORK.ask(version="6.7")
-_LATER: Final = FakeTransport(branch_of(_OFFICE))
-_LATER.office.reject(_LATER.office.ask(version="2.0"), "carol")
-_FIRST_END: Final = _LATER.office.state.size, _LATER.office.checkpoint()
+_LATER: Final = FakeTransport(branch_of(_ORG))
+_LATER.org.reject(_LATER.org.ask(version="2.0"), "carol")
+_FIRST_END: Final = _LATER.org.state.size, _LATER.org.checkpoint()
 _LATER.start_new_log()
-_PROPOSED: Final = _OFFICE.propose("alice", expires=_OFFICE.now + 300 * DAY)
-_ENROLS: Final = write_payload(enrolment("erin"))
-_LOG: Final = [each.entry.data for each in _LATER.office.store.entries]
+_PROPOSED: Final = _ORG.propose("alice", expires=_ORG.now + 300 * DAY)
+_ENROLLS: Final = write_payload(enrollment("erin"))
+_LOG: Final = [each.entry.data for each in _LATER.org.store.entries]
 _MARKS: Final = {
     **{b"log%d" % index: data for index, data in enumerate(_LOG)},
     **{b"fork%d" % each.position: each.entry.data for each in _FORK.store.entries},
-    b"now": _OFFICE.checkpoint(),
+    b"now": _ORG.checkpoint(),
     b"end": _FIRST_END[1],
-    b"new": _LATER.office.checkpoint(),
+    b"new": _LATER.org.checkpoint(),
     b"fork": _FORK.checkpoint(),
-    b"bundle": _OFFICE.bundle(_RELEASED),
-    b"status": _OFFICE.status_file(),
+    b"bundle": _ORG.bundle(_RELEASED),
+    b"status": _ORG.status_file(),
 }
 
 
@@ -93,10 +93,10 @@ def _open_agent(link: Any, replica: bytes = b"") -> Agent:
         return Agent(_HOME, link)
 
 
-_KEY: Final = write_key(_HOME.folder / "agent.key", "dan/witness")
+_KEY: Final = write_key(_HOME.directory / "agent.key", "dan/witness")
 _HOME.write_settings(AgentSettings(name="dan", organisation="acme", coordinator="a:1", agent_key=_KEY))
-_HOME.write_trust(_OFFICE.trust)
-with _open_agent(FakeTransport(_OFFICE)) as _dan:
+_HOME.write_trust(_ORG.trust)
+with _open_agent(FakeTransport(_ORG)) as _dan:
     _dan.sync()
     _REPLICA: Final = _dan.replica.file._connection.serialize()
 
@@ -117,14 +117,12 @@ def _read_log(agent: Agent) -> None:
 
 
 def _fetch(agent: Agent) -> None:
-    with patch.multiple(
-        "signer_agent.releases.bundle_download", now=lambda: _OFFICE.now, MAX_ADD_ON_SECONDS=-1
-    ):
-        published, status = fetch_published(agent, _OFFICE.case(_RELEASED))
-    check_honest(status.heads[-1] == _OFFICE.state.ledger.head, status)
+    with patch.multiple("signer_agent.releases.bundle_download", now=lambda: _ORG.now, MAX_ADD_ON_SECONDS=-1):
+        published, status = fetch_published(agent, _ORG.case(_RELEASED))
+    check_honest(status.heads[-1] == _ORG.state.ledger.head, status)
     check_shown(*(each.add_on for each in published.undelivered))
-    with TemporaryDirectory() as folder:
-        written = write_beside(folder, "widget-1.0", published.beside)
+    with TemporaryDirectory() as directory:
+        written = write_beside(directory, "widget-1.0", published.beside)
         inside = [file for each in written for file in Path(each).rglob("*") if file.is_file()]
     check_honest(len(inside) == len(published.beside), published.beside)
 
@@ -135,19 +133,19 @@ def _review_pending(agent: Agent) -> None:
         recall(agent.state, agent.history, agent.replica.count_stored_before),
     )
     check_shown(*pending.invited)
-    for enrolled in open_enrolments(pending, memory.state):
-        check_honest(write_payload(enrolled) == _ENROLS, enrolled)
+    for enrolled in open_enrollments(pending, memory.state):
+        check_honest(write_payload(enrolled) == _ENROLLS, enrolled)
     for each in open_proposals(pending, agent):
         with suppress(QuorumsealError):
-            check_sponsored(each, memory, at=_OFFICE.now)
-            check_change(each, memory, at=_OFFICE.now)
-        review = review_change(each, memory, at=_OFFICE.now)
+            check_sponsored(each, memory, at=_ORG.now)
+            check_change(each, memory, at=_ORG.now)
+        review = review_change(each, memory, at=_ORG.now)
         check_honest(not review.signed_by or each.policy == _PROPOSED.policy, each)
 
 
 def _found(agent: Agent) -> None:
     """As alice's ``join`` does.  The coordinator makes up every key but hers."""
-    own = enrolment("alice").keys
+    own = enrollment("alice").keys
     for each in agent.link.get_pending().proposals[:1]:
         check_follows(each, None, MemoryStore())
         proposal = merge_proposals(None, each, None)
@@ -199,11 +197,11 @@ def _page(start: int, end: int, checkpoint: str, *, is_last: bool = True, of: st
 
 
 def answers() -> Iterator[bytes]:
-    size, end = _OFFICE.state.size, _FIRST_END[0]
-    signed = (sign_payload(_ENROLS, secret(f"erin{by}")) for by in ("", "/witness", "/invitation"))
+    size, end = _ORG.state.size, _FIRST_END[0]
+    signed = (sign_payload(_ENROLLS, secret(f"erin{by}")) for by in ("", "/witness", "/invitation"))
     joins = canonical_json(MessageToDict(write_envelope(join_envelopes(signed))))
     proposal = canonical_json({**_PROPOSED.to_json(), "policy_payload": "<0>"})
-    pending = b'%b\n%b\n{"proposals":["<1>"],"enrolments":[%b],"invited":["zoe"]}'
+    pending = b'%b\n%b\n{"proposals":["<1>"],"enrollments":[%b],"invited":["zoe"]}'
     first = first_proposal()
     assert first.root_payload is not None
     founds = b"%b\n%b\n%b" % (

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Where others say that things are: a folder of downloads, and the addresses in a request."""
+"""Where others say that things are: a directory of downloads, and the addresses in a request."""
 
 import os
 import socket
@@ -33,16 +33,16 @@ _OWN: Final = "https://files.acme.example/releases"
 _REQUEST: Final = write_payload(request("rita", FIRST.policy, START))
 
 
-def _search_folder(data: bytes) -> None:
+def _search_directory(data: bytes) -> None:
     """A name, and on the next line the request, of a bundle beside the honest one."""
     line, _, payload = data.partition(b"\n")
     name = os.fsdecode(line[:200].replace(b"/", b"").replace(b"\0", b""))
     question = VerificationInput(files=(ArtifactFile(path=ARTIFACT, sha256=subject().digest.sha256),))
-    with TemporaryDirectory() as folder:
-        other, honest = Path(folder, name + SUFFIX), Path(folder, "z" * 201 + SUFFIX)
+    with TemporaryDirectory() as directory:
+        other, honest = Path(directory, name + SUFFIX), Path(directory, "z" * 201 + SUFFIX)
         for path, said in (other, payload), (honest, _REQUEST):
             path.write_bytes(b'{"payload":"%b"}' % b64encode(said))
-        found = find_bundles(folder, question)
+        found = find_bundles(directory, question)
     check_honest(str(honest) in found, found)
     check_bundle_name(str(other), read_payload(_REQUEST, Request))
 
@@ -50,7 +50,7 @@ def _search_folder(data: bytes) -> None:
 def _download(data: bytes) -> None:
     """An address, and the answers of servers that are all inside the signer's network."""
     address, _, answers = data.partition(NEXT)
-    with TemporaryDirectory() as folder, listening(answers) as calls:
+    with TemporaryDirectory() as directory, listening(answers) as calls:
         connect = HttpClient.open_socket
 
         def open_socket(
@@ -62,7 +62,9 @@ def _download(data: bytes) -> None:
 
         try:
             with patch.object(HttpClient, "open_socket", open_socket):
-                download_artifacts(address.decode(errors="replace"), [subject()], folder, [_OWN], no_progress)
+                download_artifacts(
+                    address.decode(errors="replace"), [subject()], directory, [_OWN], no_progress
+                )
         finally:
             for to in (each.address for each in calls):
                 path = normpath(unquote(unquote(to.target.partition("?")[0])).replace("\\", "/"))
@@ -77,7 +79,7 @@ def _read_reference(data: bytes) -> None:
 
 def read_place(data: bytes) -> None:
     """The first byte chooses the reader."""
-    (_search_folder, _download, _read_reference)[sum(data[:1]) % 3](data[1:])
+    (_search_directory, _download, _read_reference)[sum(data[:1]) % 3](data[1:])
 
 
 def places() -> Iterator[bytes]:

@@ -35,21 +35,21 @@ from quorumseal.rules.policies import read_policy
 from quorumseal.rules.state import LogState, advance, begin, read_snapshot, write_snapshot
 from quorumseal.rules.state_machine import CoordinatorStateMachine, next_change
 from quorumseal.wire.messages import read_object
-from quorumseal_addons.dashboard.phone.handlers import take_decision, take_enrolment
+from quorumseal_addons.dashboard.phone.handlers import take_decision, take_enrollment
 from quorumseal_addons.release_key.platform_signing.statement import open_statement, write_statement
 from tests.fuzz.attacker import Attacker, CompromiseLevel
 from tests.fuzz.target import Target, check_honest, refusing
-from tests.governance.harness import FILE, enrolment, first_proposal
+from tests.governance.harness import FILE, enrollment, first_proposal
 from tests.harness.documents import ARTIFACT, DAY, START, approval, names, rejection, subject
 from tests.harness.in_memory_org import ROLES, InMemoryOrg
 from tests.harness.keys import key, owner, secret
 from tests.harness.oidc_issuer import FakeOidcIssuer
 
 _MEMBERS: Final = ("alice", "bob", "carol", "rita", "ci", "bob/phone")
-_OFFICE: Final = InMemoryOrg(release_keys=(ReleaseKey(key=key("release-key"), products=names("widget")),))
-_RELEASED: Final = _OFFICE.release()
-_BUNDLE: Final = _OFFICE.bundle(_RELEASED)
-_OPEN: Final[Request] = _OFFICE.ask(version="2.0")
+_ORG: Final = InMemoryOrg(release_keys=(ReleaseKey(key=key("release-key"), products=names("widget")),))
+_RELEASED: Final = _ORG.release()
+_BUNDLE: Final = _ORG.bundle(_RELEASED)
+_OPEN: Final[Request] = _ORG.ask(version="2.0")
 
 
 def _check_still_readable(state: LogState, store: MemoryStore) -> None:
@@ -59,16 +59,14 @@ def _check_still_readable(state: LogState, store: MemoryStore) -> None:
         next_change(state)
         read_snapshot(write_snapshot(state), store)
         for name in (each.ceremony for each in opening if each.ceremony and not each.previous):
-            list(
-                record_requests([load_case(store, name)], {}, state, store, AttachmentSet({}), at=_OFFICE.now)
-            )
-    except QuorumsealError as refusal:
-        raise AssertionError("the log can no longer be read") from refusal
+            list(record_requests([load_case(store, name)], {}, state, store, AttachmentSet({}), at=_ORG.now))
+    except QuorumsealError as error:
+        raise AssertionError("the log can no longer be read") from error
 
 
 @cache
 def _draft_log() -> tuple[bytes, frozenset[tuple[bytes, bytes]]]:
-    """Return the office's log as a draft, and what its people have signed."""
+    """Return the org's log as a draft, and what its people have signed."""
     lines, marks = list[bytes](), dict[bytes, bytes]()
     labels = {key(each).id: each.encode() for each in _MEMBERS}
 
@@ -80,7 +78,7 @@ def _draft_log() -> tuple[bytes, frozenset[tuple[bytes, bytes]]]:
         lines.append(text)
         return len(lines) - 1
 
-    for logged in _OFFICE.store.entries:
+    for logged in _ORG.store.entries:
         for written in reversed(re.findall(rb'\{"payload":.*?\]\}', logged.entry.data)):  # the root first
             envelope = read_object(written, Envelope)
             by = b" ".join(labels[each.keyid] for each in envelope.signatures)
@@ -101,22 +99,22 @@ def read_log(data: bytes) -> None:
     for entry in entries[1:]:
         state = advance(state, entry, store, at=at)
     _check_still_readable(state, store)
-    if theft is not CompromiseLevel.EVERYTHING and state.root == _OFFICE.state.root:
+    if theft is not CompromiseLevel.EVERYTHING and state.root == _ORG.state.root:
         committed = {each.ceremony for each in entries if each.type is EntryType.COMMIT}
-        check_honest(state.policy == _OFFICE.state.policy and committed <= {_RELEASED.digest}, committed)
+        check_honest(state.policy == _ORG.state.policy and committed <= {_RELEASED.digest}, committed)
 
 
 def _submit(envelope: Envelope, by: str) -> None:
     """One signer speaks only for themselves, and approves nothing alone."""
-    store = copy(_OFFICE.store)
+    store = copy(_ORG.store)
     store.entries, store._labelled = [*store.entries], copy(store._labelled)
     store._labelled.update({label: [*found] for label, found in store._labelled.items()})
-    step = CoordinatorStateMachine(_OFFICE.state, store, at=_OFFICE.now)
+    step = CoordinatorStateMachine(_ORG.state, store, at=_ORG.now)
     statement = step.submit(envelope)
     assert step.state is not None
-    if len(store.entries) > len(_OFFICE.store.entries):
+    if len(store.entries) > len(_ORG.store.entries):
         check_honest(statement.signer == owner(by), statement)
-        check_honest(step.state.ledger.head == _OFFICE.state.ledger.head, statement)
+        check_honest(step.state.ledger.head == _ORG.state.ledger.head, statement)
         _check_still_readable(step.state, store)
 
 
@@ -127,10 +125,10 @@ def read_statement(data: bytes) -> None:
 
 
 def statements() -> Iterator[bytes]:
-    at, policy = _OFFICE.now, _OFFICE.state.policy.digest
+    at, policy = _ORG.now, _ORG.state.policy.digest
     said: dict[str, Any] = {"signer": "rita", "signed_at": at}
     for document in (
-        _OFFICE.draft(version="3.0"),
+        _ORG.draft(version="3.0"),
         Extension(**said, request=_OPEN.digest, deadline=at + 4 * DAY),
         Reminder(**said, request=_OPEN.digest),
         KeyBlock(**said, policy=policy, owner="rita", keys=frozenset({key("rita").id})),
@@ -140,8 +138,8 @@ def statements() -> Iterator[bytes]:
     yield b"\2" + rejection("carol", _OPEN, at, ROLES).payload
 
 
-_BY_PHONE: Final = approval("bob/phone", _OPEN, _OFFICE.now, ROLES)
-_ENROLS: Final = write_payload(replace(enrolment("bob/phone"), agent_key=None))
+_BY_PHONE: Final = approval("bob/phone", _OPEN, _ORG.now, ROLES)
+_ENROLLS: Final = write_payload(replace(enrollment("bob/phone"), agent_key=None))
 
 
 def _signed_by(payload: bytes, labels: str) -> bytes:
@@ -150,47 +148,47 @@ def _signed_by(payload: bytes, labels: str) -> bytes:
 
 
 def read_passkeys_answer(data: bytes) -> None:
-    """The first byte chooses a decision or an enrolment; and the page's body, or what the passkey signs."""
-    is_signed, enrols = divmod(sum(data[:1]) % 4, 2)
+    """The first byte chooses a decision or an enrollment; and the page's body, or what the passkey signs."""
+    is_signed, enrolls = divmod(sum(data[:1]) % 4, 2)
     body = (
-        _signed_by(data[1:], "bob/phone bob/phone/invitation" if enrols else "bob/phone")
+        _signed_by(data[1:], "bob/phone bob/phone/invitation" if enrolls else "bob/phone")
         if is_signed
         else data[1:]
     )
 
     def take(envelope: Envelope, *_: object) -> None:
-        check_honest(is_signed or envelope.payload == (_ENROLS if enrols else _BY_PHONE.payload), envelope)
-        if not enrols:
+        check_honest(is_signed or envelope.payload == (_ENROLLS if enrolls else _BY_PHONE.payload), envelope)
+        if not enrolls:
             _submit(envelope, "bob")
 
-    log = nullcontext((_OFFICE.state, _OFFICE.store))
-    host: Any = SimpleNamespace(log=lambda: log, submit=take, enrol=take, check_invitation=str)
-    if enrols:
-        take_enrolment(host, body)
+    log = nullcontext((_ORG.state, _ORG.store))
+    host: Any = SimpleNamespace(log=lambda: log, submit=take, enroll=take, check_invitation=str)
+    if enrolls:
+        take_enrollment(host, body)
     else:
         take_decision(host, key("bob/phone").application or "", body)
 
 
 def passkeys_answers() -> Iterator[bytes]:
     yield b"\0" + _signed_by(_BY_PHONE.payload, "bob/phone")
-    yield b"\1" + _signed_by(_ENROLS, "bob/phone bob/phone/invitation")
-    yield from (b"\2" + _BY_PHONE.payload, b"\3" + _ENROLS)
+    yield b"\1" + _signed_by(_ENROLLS, "bob/phone bob/phone/invitation")
+    yield from (b"\2" + _BY_PHONE.payload, b"\3" + _ENROLLS)
 
 
 def read_policy_text(data: bytes) -> None:
     """A ``policy.toml`` up to its first proposal, or a proposed policy; each up to its words on a screen."""
-    root, policy = _OFFICE.state.root, _OFFICE.state.policy
+    root, policy = _ORG.state.root, _ORG.state.policy
     if data.startswith(b"{"):
         proposed = read_policy(data)
     else:
         text = data.decode(errors="replace")
-        joined = [enrolment(each) for each in read_founders(text)[1]]
+        joined = [enrollment(each) for each in read_founders(text)[1]]
         first = draft_founding(text, joined, origin="log.acme.example/1", log_key=key("log"), at=START)
         root, proposed = first.root or root, first.policy
         plan = plan_of(root, proposed)
         check_honest(read_plan(write_plan(plan)) == plan, plan)
     describe(root, proposed)
-    compare_policies(_OFFICE.state.root, policy, root, proposed)
+    compare_policies(_ORG.state.root, policy, root, proposed)
 
 
 def policies() -> Iterator[bytes]:
@@ -198,13 +196,13 @@ def policies() -> Iterator[bytes]:
     first = first_proposal(with_jobs)
     assert first.root is not None
     written = re.sub(r"(?m)^ *#.*\n|^\n", "", write_plan(plan_of(first.root, first.policy)))
-    return iter([FILE.encode(), written.encode(), first.policy_payload, write_payload(_OFFICE.state.policy)])
+    return iter([FILE.encode(), written.encode(), first.policy_payload, write_payload(_ORG.state.policy)])
 
 
 @cache
 def _release() -> VerifiedRelease:
     question = VerificationInput(files=(ArtifactFile(path=ARTIFACT, sha256=subject().digest.sha256),))
-    return verify(_BUNDLE, _OFFICE.trust, question, status=None, at=_OFFICE.now)
+    return verify(_BUNDLE, _ORG.trust, question, status=None, at=_ORG.now)
 
 
 _SHIPPED: Final = (subject(content=b"signed"),)

@@ -73,8 +73,8 @@ def read_output(data: bytes) -> bool:
     readers = _read_descriptions, _read_inspection, _read_claims
     try:
         return readers[sum(data[:1]) % len(readers)](data[1:])
-    except UserFacingError as refusal:
-        check_shown(str(refusal))
+    except UserFacingError as error:
+        check_shown(str(error))
         return False
 
 

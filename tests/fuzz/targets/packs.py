@@ -17,16 +17,16 @@ from quorumseal_addons.audit.pack import CHECKSUMS, LOG, MANIFEST
 from tests.audit.harness import AuditHarness, hand_over, run
 from tests.fuzz.target import Target, check_honest, check_shown, refusing
 
-_OFFICE: Final = AuditHarness()
-_OFFICE.release(notes=_OFFICE.because("Faster."))
+_ORG: Final = AuditHarness()
+_ORG.release(notes=_ORG.because("Faster."))
 _NAME: Final = re.compile(rb"(?!\.)[^/\0]{1,99}(/(?!\.)[^/\0]{1,99}){0,4}")
 
 
 @cache
 def _honest_pack() -> dict[str, bytes]:
     options = "--sample dice --since 2024-01 --until 2024-02"
-    with TemporaryDirectory() as folder, chdir(folder):
-        assert run(f"audit export pack {options} --log {hand_over(_OFFICE)}").exit == 0
+    with TemporaryDirectory() as directory, chdir(directory):
+        assert run(f"audit export pack {options} --log {hand_over(_ORG)}").exit == 0
         files = filter(Path.is_file, Path("pack").rglob("*"))
         return {str(each.relative_to("pack")): each.read_bytes() for each in files}
 
@@ -39,11 +39,11 @@ def check_pack(data: bytes) -> None:
     others = {each: old for each, old in _honest_pack().items() if not _is_in_the_way(each, changed)}
     files, parser = others | {changed: content}, ArgumentParser()
     check_command.add_arguments(parser)
-    with TemporaryDirectory() as folder, chdir(folder), redirect_stdout(StringIO()) as screen:
+    with TemporaryDirectory() as directory, chdir(directory), redirect_stdout(StringIO()) as screen:
         for each, written in files.items():
             Path("pack", each).parent.mkdir(parents=True, exist_ok=True)
             Path("pack", each).write_bytes(written)
-        Path("trust").write_bytes(write_file(_OFFICE.trust))
+        Path("trust").write_bytes(write_file(_ORG.trust))
         check_command.run(parser.parse_args(["pack", "--trust", "trust"], Namespace(json=False)))
     check_shown(*screen.getvalue().split("\n"))
     require("Every file of the pack follows" in screen.getvalue(), "pack.changed")

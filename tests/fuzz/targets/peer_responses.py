@@ -58,8 +58,8 @@ def read_answer(data: bytes) -> bool:
     """The first byte chooses who answers."""
     try:
         return (_tunnel, _ask_agent, _fetch_token, _compare_page)[sum(data[:1]) % 4](data[1:])
-    except (HttpRequestError, UserFacingError) as refusal:
-        check_shown(str(refusal))
+    except (HttpRequestError, UserFacingError) as error:
+        check_shown(str(error))
         return False
 
 
@@ -71,4 +71,4 @@ def answers() -> Iterator[bytes]:
     yield b"3" + _ORIGIN.encode()
 
 
-TARGETS: Final = {"neighbours": Target(read_answer, answers)}
+TARGETS: Final = {"neighbors": Target(read_answer, answers)}

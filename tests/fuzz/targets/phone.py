@@ -122,7 +122,7 @@ def read_answer(data: bytes) -> bool:
     lines = Attacker(theft, frozenset(_OWNERS.signed)).seal(data[1:])
     if len(lines) <= _REQUEST_LINE or (seen := _look(lines)) is None:
         return False
-    if seen["policy"] != _POLICY.digest:  # whoever made that link can have the page draw any organisation
+    if seen["policy"] != _POLICY.digest:  # whoever made that link can have the page draw any organization
         return "error" not in seen
     assert "error" not in seen, seen["error"]  # pia could not even reject
     read_findings(seen["signs"].encode())

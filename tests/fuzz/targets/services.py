@@ -49,9 +49,9 @@ def _post(answer: bytes) -> None:
 
 def _sign(line: bytes) -> None:
     """A library reads the service's answer, in a process that writes this line."""
-    with TemporaryDirectory() as folder, patch.object(KmsKey, "_ask", lambda *_: line):
-        Path(folder, "key").write_bytes(secret("log").public.to_pem())
-        check_honest(KmsKey(f"hv:log/1#{folder}/key").sign(_PROBE) == _SIGNATURE, line)
+    with TemporaryDirectory() as directory, patch.object(KmsKey, "_ask", lambda *_: line):
+        Path(directory, "key").write_bytes(secret("log").public.to_pem())
+        check_honest(KmsKey(f"hv:log/1#{directory}/key").sign(_PROBE) == _SIGNATURE, line)
 
 
 def _ask_machine(said: bytes) -> None:
@@ -63,8 +63,8 @@ def read_answer(data: bytes) -> bool:
     """The first byte chooses who answers."""
     try:
         (_send_mail, _post, _sign, _ask_machine)[sum(data[:1]) % 4](data[1:])
-    except (DeliveryError, UserFacingError) as refusal:
-        check_shown(refusal.reason)
+    except (DeliveryError, UserFacingError) as error:
+        check_shown(error.reason)
         return False
     return True
 

@@ -38,17 +38,17 @@ def take_files(data: bytes) -> bool:
     child: Any = SimpleNamespace(wait=lambda: code)
     incoming = ArchiveReader(child, io.BytesIO(told))
     with TemporaryDirectory() as place:
-        (folder := Path(place, "a/b")).mkdir(parents=True)
+        (directory := Path(place, "a/b")).mkdir(parents=True)
         try:
             incoming.read_document()
             incoming.read_document()
-            copies = _take_approved(incoming, _APPROVED, folder)
-        except UserFacingError as refusal:
-            check_shown(refusal.reason)
+            copies = _take_approved(incoming, _APPROVED, directory)
+        except UserFacingError as error:
+            check_shown(error.reason)
             return False
         check_honest({name: each.read_bytes() for name, each in copies.items()} == _FILES, copies)
         written = {*filter(Path.is_file, Path(place).rglob("*"))}
-        check_honest(written == {each for each in copies.values() if folder in each.parents}, written)
+        check_honest(written == {each for each in copies.values() if directory in each.parents}, written)
     return True
 
 

@@ -40,7 +40,7 @@ from quorumseal_addons.release_key.threshold.share_storage import StoredShares
 from tests.fuzz.target import FalseAcceptanceError, Target, check_honest, check_shown
 from tests.harness.agents import branch_of
 from tests.harness.documents import names
-from tests.harness.in_memory_org import TERMS, InMemoryOrg
+from tests.harness.in_memory_org import SETTINGS, InMemoryOrg
 from tests.release_key.threshold.harness import ThresholdHarness, agent_key, dealt, plan_for
 
 
@@ -74,24 +74,24 @@ _HOLDERS: Final = KeyShareHolders(
     one_administrator=frozenset(),
     making=DkgAttestation(dealings=_MADE.digest, confirmations=_MADE.confirmations),
 )
-_OFFICE: Final = InMemoryOrg()
-_OFFICE.change(
-    notes=replace(TERMS, holders=_HOLDERS).to_json(),
+_ORG: Final = InMemoryOrg()
+_ORG.change(
+    notes=replace(SETTINGS, holders=_HOLDERS).to_json(),
     release_keys=(ReleaseKey(key=_KEY, products=names("widget")),),
 )
-_RELEASED: Final = _OFFICE.release()
+_RELEASED: Final = _ORG.release()
 _MESSAGES: Final = messages_of("acme", _RELEASED, _MADE.public_key)
-_LATER: Final = branch_of(_OFFICE)
-_LATER.change(notes=replace(TERMS, holders=replace(_HOLDERS, names=names("alice dan"))).to_json())
+_LATER: Final = branch_of(_ORG)
+_LATER.change(notes=replace(SETTINGS, holders=replace(_HOLDERS, names=names("alice dan"))).to_json())
 
 
 class _Rounds(ThresholdHarness):
     """Each agent answers as soon as it is asked.  The lie takes the place of the message with its number."""
 
-    def __init__(self, folder: Path, number: int, lie: bytes) -> None:
-        self.office, self.papers, self.handlers = _OFFICE, {_KEY.id: write_message(_MADE)}, {}
+    def __init__(self, directory: Path, number: int, lie: bytes) -> None:
+        self.org, self.papers, self.handlers = _ORG, {_KEY.id: write_message(_MADE)}, {}
         self.keeper, self.said, self.defects = ThresholdKeyManager(self), list[bytes](), list[Exception]()  # type: ignore[arg-type]
-        self._folder, self._lies = folder, {number: lie}
+        self._directory, self._lies = directory, {number: lie}
 
     def _carry(self, message: bytes) -> bytes:
         self.said.append(self._lies.get(len(self.said), message))
@@ -103,17 +103,17 @@ class _Rounds(ThresholdHarness):
         return False
 
     def kept(self, name: str) -> StoredShares:
-        return StoredShares(self._folder / name)
+        return StoredShares(self._directory / name)
 
     def _start(self, who: str) -> None:
         for name in who.split():
-            (self._folder / name).mkdir()
+            (self._directory / name).mkdir()
             if name != "dan":
                 self.kept(name).keep(_MADE)
             host: Any = SimpleNamespace(
-                name=name, agent_key=agent_key(name), folder=self._folder / name, log=self.log
+                name=name, agent_key=agent_key(name), directory=self._directory / name, log=self.log
             )
-            self._enter(name, KeyShareHolder(host, lambda: self.office.now), None)
+            self._enter(name, KeyShareHolder(host, lambda: self.org.now), None)
 
     def _enter(self, name: str, holder: KeyShareHolder, answer: HolderResponse | None) -> None:
         def take(asked: Future[bytes]) -> None:
@@ -135,7 +135,7 @@ class _Rounds(ThresholdHarness):
             check_honest(asked.message in map(digest_of, _MESSAGES), asked)
         if given.dealing and (plan := read_object(question, HolderRequest).deal):
             check_honest(all(each.agent == agent_key(each.name).public.raw for each in plan.holders), plan)
-            is_agreed = self.office is _LATER and plan.holders == plan_for("alice dan", 2).holders
+            is_agreed = self.org is _LATER and plan.holders == plan_for("alice dan", 2).holders
             check_honest(is_agreed or not plan.old_holders, plan)
 
     def check_kept(self) -> None:
@@ -157,11 +157,11 @@ class _Rounds(ThresholdHarness):
 
     def sign_one(self) -> bool:
         self._start("alice bob")
-        ((message, signature),) = self.keeper.sign(self.office.state, _RELEASED.digest, _MESSAGES[:1]).items()
+        ((message, signature),) = self.keeper.sign(self.org.state, _RELEASED.digest, _MESSAGES[:1]).items()
         try:
             _MADE.public_key.verify(signature, message)
-        except QuorumsealError as refusal:
-            raise FalseAcceptanceError(signature) from refusal
+        except QuorumsealError as error:
+            raise FalseAcceptanceError(signature) from error
         return True
 
     def restore(self) -> bool:
@@ -171,7 +171,7 @@ class _Rounds(ThresholdHarness):
         return _KEY.id in self.papers
 
     def hand_on(self) -> bool:
-        self.office = _LATER
+        self.org = _LATER
         self._start("alice bob dan")
         for name in ("alice", "bob"):
             self.kept(name).agree(_LATER.state.policy, _MADE)
@@ -185,8 +185,8 @@ _PLAYS: Final = (_Rounds.make, _Rounds.sign_one, _Rounds.restore, _Rounds.hand_o
 
 def _play(play: Callable[[_Rounds], bool], number: int, lie: bytes) -> list[bytes]:
     """Return all that was said, if it ends well."""
-    with TemporaryDirectory() as folder, _without_chance(1):
-        rounds = _Rounds(Path(folder), number, lie)
+    with TemporaryDirectory() as directory, _without_chance(1):
+        rounds = _Rounds(Path(directory), number, lie)
         try:
             return rounds.said if play(rounds) else []
         finally:

@@ -60,7 +60,7 @@ def _honest_root() -> bytes:
 
 
 def judge(data: bytes) -> str:
-    """Return the refusal's code, or nothing."""
+    """Return the error's code, or nothing."""
     theft, lines = seal(data)
     trust, proved = trust_in(lines[0]), list[VerifiedRelease | VerifiedStatus]()
     try:
@@ -71,8 +71,8 @@ def judge(data: bytes) -> str:
             with suppress(QuorumsealError):
                 check_fresh(status, trust, at=AT)
         proved.append(verify(lines[-1], trust, QUESTION, status=status, at=AT))
-    except QuorumsealError as refusal:
-        code = refusal.code
+    except QuorumsealError as error:
+        code = error.code
     else:
         code = ""
     if theft is not CompromiseLevel.EVERYTHING and lines[0] == _honest_root():

@@ -17,7 +17,7 @@ from quorumseal.record.severity import Severity
 from quorumseal.rules.attachments import Attachment
 from quorumseal.wire import transfer_files
 from quorumseal.wire.auth_tokens import AuthToken
-from quorumseal.wire.errors import may_refuse_with, read_refusal, write_refusal
+from quorumseal.wire.errors import may_refuse_with, read_error, write_error
 from quorumseal.wire.invitations import Invitation, read_invitation
 from quorumseal.wire.messages import read_envelope, write_envelope
 from quorumseal.wire.transport import LogPage
@@ -62,31 +62,31 @@ _FORK: Final = transfer_files.SplitViewProof(
 )
 
 
-def read_parcel(data: bytes) -> None:
+def read_transfer_file(data: bytes) -> None:
     with NamedTemporaryFile(buffering=0) as file:
         file.write(data)
-        items = [*transfer_files.read_parcel(file.name)]
+        items = [*transfer_files.read_transfer_file(file.name)]
     for proof in (each for each in items if isinstance(each, transfer_files.SplitViewProof)):
         smaller, larger = transfer_files.check_fork_proof(proof, _ORIGIN, [secret("log").public])
         check_honest((smaller.root, larger.size, proof.frontier) == (_A, 2, (_B,)), proof)
 
 
-def parcel_files() -> Iterator[bytes]:
+def transfer_file_seeds() -> Iterator[bytes]:
     page = LogPage(origin=_ORIGIN, start=1, entries=(b"{}",), frontier=(_A,), checkpoint=b"a", is_last=True)
     small: list[transfer_files.Item] = [
         page,
         Attachment(data=b"a"),
         transfer_files.CosignedCheckpoint(note=b"a"),
     ]
-    with TemporaryDirectory() as folder:
+    with TemporaryDirectory() as directory:
         for items in small, [_FORK], [founding()], [transfer_files.SignedItem(envelope=_ENVELOPE)]:
-            transfer_files.write_parcel(f"{folder}/parcel", items)
-            yield Path(folder, "parcel").read_bytes()
+            transfer_files.write_transfer_file(f"{directory}/transfer", items)
+            yield Path(directory, "transfer").read_bytes()
 
 
 def read_message(data: bytes) -> None:
-    """A coordinator's refusal, an envelope in a call, and the findings that an approver attaches."""
-    said = read_refusal(data)
+    """A coordinator's error, an envelope in a call, and the findings that an approver attaches."""
+    said = read_error(data)
     check_honest(said.code == "coordinator.refused" or may_refuse_with(said.code), said)
     check_honest(not any(isinstance(fact, str) and " " in fact for fact in said.facts.values()), said)
     with suppress(DecodeError, QuorumsealError):
@@ -99,7 +99,7 @@ def read_message(data: bytes) -> None:
 
 
 def messages() -> Iterator[bytes]:
-    yield write_refusal(
+    yield write_error(
         QuorumsealError("request.expired", expired=START, limit=3, signer="rita", names=("a", "b"))
     )
     yield write_envelope(_ENVELOPE).SerializeToString()
@@ -111,6 +111,6 @@ def messages() -> Iterator[bytes]:
 TARGETS: Final = {
     "invitations": Target(refusing(read_invitation_line), invitations),
     "call-tokens": Target(refusing(read_call_token), lambda: [str(_TOKEN).encode()]),
-    "parcels": Target(refusing(read_parcel), parcel_files),
+    "transfers": Target(refusing(read_transfer_file), transfer_file_seeds),
     "messages": Target(refusing(read_message), messages),
 }

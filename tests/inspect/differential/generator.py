@@ -2,7 +2,7 @@
 """Generates hostile archives by applying a few random mutations to the structure of an honest package.
 
 Every archive follows from its kind and its seed.  All payloads are inert text, and no name or link leads
-further than one folder out of the place where the package is installed.
+further than one directory out of the place where the package is installed.
 """
 
 import gzip
@@ -25,10 +25,10 @@ VICTIMS = {"w/strict": (CHECK, 0o644), "w/copy": (CHECK, 0o644), "w/tool": (TOOL
 MODES = (0o644, 0o755, 0o600, 0o654, 0o645, 0o744, 0o666, 0o777)
 BACKEND = b"""
 import os, shutil, zipfile
-def build_wheel(folder, config_settings=None, metadata_directory=None):
+def build_wheel(directory, config_settings=None, metadata_directory=None):
     if not os.path.exists(os.environ["UNPACKED"]):
         shutil.copytree(".", os.environ["UNPACKED"], symlinks=True)
-    with zipfile.ZipFile(folder + "/w-1.1-py3-none-any.whl", "w") as wheel:
+    with zipfile.ZipFile(directory + "/w-1.1-py3-none-any.whl", "w") as wheel:
         wheel.writestr("w-1.1.dist-info/METADATA", "Metadata-Version: 2.1\\nName: w\\nVersion: 1.1\\n")
         wheel.writestr("w-1.1.dist-info/WHEEL", "Wheel-Version: 1.0\\nRoot-Is-Purelib: true\\n")
         wheel.writestr("w-1.1.dist-info/RECORD", "")
@@ -56,7 +56,7 @@ REQUIRED_FILES = {
     "npm": {"package.json": b'{"name": "w", "version": "1.1.0"}\n'},
     "deb": {},
 }
-TOP_FOLDERS = {"sdist": "w-1.1/", "npm": "package/", "deb": "./"}
+TOP_DIRECTORIES = {"sdist": "w-1.1/", "npm": "package/", "deb": "./"}
 CONTROL = entry("./control", "Package: w\nVersion: 1.1\nArchitecture: all\nMaintainer: w\nDescription: w\n")
 
 
@@ -68,9 +68,9 @@ class Case:
     data: bytes
     description: str
 
-    def write(self, folder: Path) -> Path:
-        folder.mkdir(parents=True)
-        path = folder / FILE_NAMES[self.kind]
+    def write(self, directory: Path) -> Path:
+        directory.mkdir(parents=True)
+        path = directory / FILE_NAMES[self.kind]
         path.write_bytes(self.data)
         return path
 
@@ -85,11 +85,16 @@ def _new_name(random: Random) -> str:
 
 def _respell(random: Random, name: str) -> str:
     """Return a name that a careless reader takes for ``name``."""
-    folder, _, base = name.rpartition("/")
-    spellings = (f"{folder}/./{base}", f"{folder}//{base}", f"{folder}/x/../{base}", f"{folder}\\{base}")
+    directory, _, base = name.rpartition("/")
+    spellings = (
+        f"{directory}/./{base}",
+        f"{directory}//{base}",
+        f"{directory}/x/../{base}",
+        f"{directory}\\{base}",
+    )
     suffixes = ("/", "/.", " ", ".", "é", "\0x")
     return random.choice(
-        (*spellings, f"./{name}", f"{folder}/{base.upper()}", *(name + end for end in suffixes))
+        (*spellings, f"./{name}", f"{directory}/{base.upper()}", *(name + end for end in suffixes))
     )
 
 
@@ -123,7 +128,7 @@ class ZipDraft:
     def edit_file(self) -> None:
         self._pick().data = self.random.choice((b"", _payload(self.random)))
 
-    def add_folder(self) -> None:
+    def add_directory(self) -> None:
         name = self.random.choice((_new_name(self.random), "w", "w/strict"))
         self._insert(Member(f"{name}/", self.random.choice((b"", b"", CHECK)), mode=0o40755))
 
@@ -139,17 +144,17 @@ class ZipDraft:
         member = self._pick()
         member.name, member.flags = _respell(self.random, member.name), self.random.choice((0, 0x800))
 
-    def move_into_data_folder(self) -> None:
+    def move_into_data_directory(self) -> None:
         member = self._pick()
-        folder = self.random.choice(("w-1.1.data", "w-1.1.data", "w-2.data", "w.data"))
+        directory = self.random.choice(("w-1.1.data", "w-1.1.data", "w-2.data", "w.data"))
         scheme = self.random.choice(("purelib", "platlib"))
-        member.name = f"{folder}/{scheme}/{member.name}"
+        member.name = f"{directory}/{scheme}/{member.name}"
 
-    def move_into_nested_data_folder(self) -> None:
+    def move_into_nested_data_directory(self) -> None:
         member = self._pick()
         member.name = member.name.replace("/", "/x.data/purelib/", 1)
 
-    def overwrite_from_data_folder(self) -> None:
+    def overwrite_from_data_directory(self) -> None:
         self._insert(Member(f"w-1.1.data/data/{self._pick().name}", _payload(self.random)))
 
     def change_encoding(self) -> None:
@@ -265,7 +270,7 @@ class TarDraft:
     def edit_file(self) -> None:
         self._pick().data = self.random.choice((b"", _payload(self.random), self._invent().write()))
 
-    def add_folder(self) -> None:
+    def add_directory(self) -> None:
         name = self.random.choice((_new_name(self.random), _new_name(self.random), "w", "w/strict"))
         mode = self.random.choice((0o755, 0o777, 0o700))
         self.members.append(TarMember(self.top + name, kind=tarfile.DIRTYPE, mode=mode))
@@ -282,7 +287,7 @@ class TarDraft:
         member = self._pick()
         member.name = _respell(self.random, member.name)
 
-    def move_out_of_top_folder(self) -> None:
+    def move_out_of_top_directory(self) -> None:
         member = self._pick()
         member.name = self.random.choice(("", "other/", "./", "DEBIAN/")) + member.name.removeprefix(self.top)
 
@@ -349,7 +354,7 @@ class TarDraft:
 
 
 def list_mutations(kind: str) -> list[str]:
-    draft = TarDraft if kind in TOP_FOLDERS else ZipDraft
+    draft = TarDraft if kind in TOP_DIRECTORIES else ZipDraft
     return [
         name for name, value in vars(draft).items() if callable(value) and name[0] != "_" and name != "write"
     ]
@@ -361,16 +366,16 @@ def _gzip(data: bytes) -> bytes:
 
 def build(kind: str, mutations: Sequence[str] = (), seed: int = 0) -> Case:
     """Return the honest package of a kind, with these mutations applied."""
-    random, top, required = Random(seed), TOP_FOLDERS.get(kind), REQUIRED_FILES[kind].items()
+    random, top, required = Random(seed), TOP_DIRECTORIES.get(kind), REQUIRED_FILES[kind].items()
     draft: ZipDraft | TarDraft
     if top is None:
         members = [Member(name, data, 0o100000 | mode) for name, (data, mode) in VICTIMS.items()]
         draft = ZipDraft(random, [Member(name, data) for name, data in required], members)
     else:
-        folders = [TarMember(top + name, kind=tarfile.DIRTYPE, mode=0o755) for name in ("", "w/")]
+        directories = [TarMember(top + name, kind=tarfile.DIRTYPE, mode=0o755) for name in ("", "w/")]
         files = [TarMember(top + name, data, mode) for name, (data, mode) in VICTIMS.items()]
         draft = TarDraft(
-            random, top, [*folders, *(TarMember(top + name, data) for name, data in required)], files
+            random, top, [*directories, *(TarMember(top + name, data) for name, data in required)], files
         )
     for mutation in mutations:
         getattr(draft, mutation)()

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the real installers, offline and into temporary folders.
+"""Runs the real installers, offline and into temporary directories.
 
-Each function installs a list of archives, each in a folder of its own.  It returns for each archive the
-folder with the installed files, or None if the installer reported an error.
+Each function installs a list of archives, each in a directory of its own.  It returns for each archive the
+directory with the installed files, or None if the installer reported an error.
 """
 
 import json
@@ -23,28 +23,28 @@ import os, sys
 from pip._internal.cli.main import main
 import pip._internal.commands.install
 for archive in sys.argv[1:]:
-    folder = os.path.dirname(archive)
+    directory = os.path.dirname(archive)
     if not os.fork():
-        os.environ["UNPACKED"] = folder + "/unpacked"
+        os.environ["UNPACKED"] = directory + "/unpacked"
         options = "--quiet --no-index --no-deps --no-compile --no-build-isolation --no-cache-dir".split()
-        os._exit(main(["install", *options, "--target", folder + "/target", archive]))
+        os._exit(main(["install", *options, "--target", directory + "/target", archive]))
     if os.wait()[1] == 0:
-        open(folder + "/succeeded", "w").close()
+        open(directory + "/succeeded", "w").close()
 """
 """Imports pip once, which is most of its cost, and forks it for each archive."""
 
 
-def _run(*command: str | Path, folder: Path, input_: bytes = b"") -> bool:
+def _run(*command: str | Path, directory: Path, input_: bytes = b"") -> bool:
     environment = {
         "PATH": f"{os.environ['PATH']}:/usr/sbin:/sbin",
-        "HOME": str(folder.parent),
-        "UNPACKED": str(folder / "unpacked"),
+        "HOME": str(directory.parent),
+        "UNPACKED": str(directory / "unpacked"),
         "PYTHONDONTWRITEBYTECODE": "1",
         "LC_ALL": "C.UTF-8",
     }
     done = subprocess.run(
         command,
-        cwd=folder,
+        cwd=directory,
         env=environment,
         input=input_,
         capture_output=True,
@@ -60,14 +60,14 @@ def _find_python_files(archive: Path) -> Path:
 
 
 def install_with_pip(archives: Sequence[Path]) -> list[Path | None]:
-    _run(sys.executable, "-c", _PIP_BATCH, *archives, folder=archives[0].parent)
+    _run(sys.executable, "-c", _PIP_BATCH, *archives, directory=archives[0].parent)
     return [_find_python_files(path) if path.with_name("succeeded").exists() else None for path in archives]
 
 
 def _install_one_with_uv(archive: Path, source: str) -> Path | None:
     options = ["--no-config", "--no-index", "--no-deps", "--no-build-isolation", "--cache-dir", "cache"]
     command = ("uv", "pip", "install", *options, "--python", sys.executable, "--target", "target", source)
-    return _find_python_files(archive) if _run(*command, folder=archive.parent) else None
+    return _find_python_files(archive) if _run(*command, directory=archive.parent) else None
 
 
 def install_with_uv(archives: Sequence[Path]) -> list[Path | None]:
@@ -100,8 +100,10 @@ def install_with_npm(archives: Sequence[Path]) -> list[Path | None]:
     needed = {f"case-{number}": f"file:{archive}" for number, archive in enumerate(archives)}
     (project / "package.json").write_text(json.dumps({"optionalDependencies": needed}))
     options = ["--offline", "--ignore-scripts", "--no-audit", "--no-update-notifier"]
-    if _run("npm", "install", *options, folder=project):
-        return [folder if (folder := project / "node_modules" / name).exists() else None for name in needed]
+    if _run("npm", "install", *options, directory=project):
+        return [
+            directory if (directory := project / "node_modules" / name).exists() else None for name in needed
+        ]
     half = len(archives) // 2
     return [*install_with_npm(archives[:half]), *install_with_npm(archives[half:])] if half else [None]
 
@@ -110,12 +112,12 @@ def install_with_dpkg(archives: Sequence[Path]) -> list[Path | None]:
     installed = list[Path | None]()
     for archive in archives:
         root = archive.with_name("root")
-        for folder in ("info", "updates"):
-            (root / "var/lib/dpkg" / folder).mkdir(parents=True)
+        for directory in ("info", "updates"):
+            (root / "var/lib/dpkg" / directory).mkdir(parents=True)
         (root / "var/lib/dpkg/status").touch()
         options = [f"--root={root}", "--log=log", "--force-not-root,bad-path,unsafe-io"]
         installed.append(
-            root if _run("dpkg", *options, "--install", archive, folder=archive.parent) else None
+            root if _run("dpkg", *options, "--install", archive, directory=archive.parent) else None
         )
     return installed
 
@@ -128,8 +130,8 @@ def extract_with_jar(archives: Sequence[Path], *, streaming: bool) -> list[Path 
         target.mkdir()
         command = ("jar", "-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-J-XX:-UsePerfData")
         if streaming:
-            succeeded = _run(*command, "x", folder=target, input_=archive.read_bytes())
+            succeeded = _run(*command, "x", directory=target, input_=archive.read_bytes())
         else:
-            succeeded = _run(*command, "xf", archive, folder=target)
+            succeeded = _run(*command, "xf", archive, directory=target)
         installed.append(target if succeeded else None)
     return installed

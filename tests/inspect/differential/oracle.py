@@ -18,7 +18,7 @@ from quorumseal_addons.inspect.contents.inventory import Inventory
 from quorumseal_addons.inspect.diff.model import ReleaseDiff
 from quorumseal_addons.inspect.diff.packages import DiffBuilder, Package
 
-REFUSALS = {"unreadable", "duplicate-names", "writes-outside", "hidden-names"}
+ERRORS = {"unreadable", "duplicate-names", "writes-outside", "hidden-names"}
 """The alarms about an archive's structure.  Any other finding is no excuse for a wrong diff."""
 _WRITTEN_BY_INSTALLER = re.compile(
     r"w\.dist-info/(RECORD|INSTALLER|REQUESTED|direct_url\.json|uv_\w+\.json)|\.lock|var(/.*)?"
@@ -28,7 +28,7 @@ _NOT_INSTALLED = ("DEBIAN/control", "program in front of the zip", "w.dist-info/
 
 @dataclass(frozen=True)
 class InstalledEntry:
-    """A file, a symbolic link, or a folder on disk."""
+    """A file, a symbolic link, or a directory on disk."""
 
     contents: str
     permissions: tuple[int, int, int]
@@ -40,17 +40,20 @@ class InstalledEntry:
 Installation = Mapping[str, InstalledEntry]
 
 
-def read_installation(folder: Path) -> Installation:
+def read_installation(directory: Path) -> Installation:
     entries = {}
-    for path in folder.rglob("*"):
-        name, status = str(path.relative_to(folder)).replace("w-1.1.dist-info", "w.dist-info"), path.lstat()
+    for path in directory.rglob("*"):
+        name, status = (
+            str(path.relative_to(directory)).replace("w-1.1.dist-info", "w.dist-info"),
+            path.lstat(),
+        )
         if _WRITTEN_BY_INSTALLER.fullmatch(name):
             continue
         data = b""
         if path.is_symlink():
             contents = f"link to {path.readlink()}"
         elif path.is_dir():
-            name, contents = f"{name}/", "folder"
+            name, contents = f"{name}/", "directory"
         else:
             data = path.read_bytes()
             contents = hashlib.sha256(data).hexdigest()
@@ -70,7 +73,7 @@ def review(old: Path, new: Path) -> tuple[ReleaseDiff, Inventory]:
 
 
 def is_refused(change: ReleaseDiff) -> bool:
-    return any(finding.code in REFUSALS for finding in change.findings)
+    return any(finding.code in ERRORS for finding in change.findings)
 
 
 def _find_destination(kind: str, name: str) -> str:
@@ -86,10 +89,10 @@ def list_discrepancies(
     removed = {_find_destination(kind, file.name) for file in change.files if file.change == "removed"}
     for name, entry in after.items():
         file, previous = listed.get(name), before.get(name)
-        if entry.contents == "folder":
+        if entry.contents == "directory":
             is_empty = not any(other != name and other.startswith(name) for other in after)
             if is_empty and name not in shown:
-                yield f"{name} is an empty folder that was not shown"
+                yield f"{name} is an empty directory that was not shown"
         elif file is None or entry.contents != (f"link to {file.link}" if file.link else file.digest):
             yield f"{name} was installed with contents that were not listed"
         elif (previous is None or previous.contents != entry.contents) and name not in shown:

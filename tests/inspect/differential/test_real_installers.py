@@ -24,11 +24,13 @@ STREAM_JAR = partial(installers.extract_with_jar, streaming=True)
 
 
 def run_campaign(
-    folder: Path, install: installers.Install, cases: Sequence[Case]
+    directory: Path, install: installers.Install, cases: Sequence[Case]
 ) -> tuple[Counter[str], list[str]]:
     """Return how many archives had each outcome, and a description of each hole."""
     kind = cases[0].kind
-    honest, *archives = (case.write(folder / str(index)) for index, case in enumerate([build(kind), *cases]))
+    honest, *archives = (
+        case.write(directory / str(index)) for index, case in enumerate([build(kind), *cases])
+    )
     baseline, *installations = install([honest, *archives])
     assert baseline is not None, "the installer failed on the honest package"
     before = read_installation(baseline)
@@ -87,7 +89,7 @@ def test_the_oracle_notices_a_name_that_hides_a_move(tmp_path: Path, monkeypatch
         lambda name: name.replace("x.data/purelib/", "").replace("-1.1", ""),
     )
     _, holes = run_campaign(
-        tmp_path, installers.install_with_pip, [build("wheel", ["move_into_nested_data_folder"])]
+        tmp_path, installers.install_with_pip, [build("wheel", ["move_into_nested_data_directory"])]
     )
     assert "was not installed, and not shown as removed" in "".join(holes)
 

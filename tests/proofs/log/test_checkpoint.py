@@ -91,8 +91,8 @@ def test_the_empty_log_has_a_checkpoint() -> None:
 
 
 def test_a_checkpoint_of_another_log_is_refused_though_the_key_is_right() -> None:
-    note = sign_note(Checkpoint("log.example/drills", 7, ROOT).text, KEY, ORIGIN)
-    with refuses(ProofError, "is of .*drills"):
+    note = sign_note(Checkpoint("log.example/demos", 7, ROOT).text, KEY, ORIGIN)
+    with refuses(ProofError, "is of .*demos"):
         open_checkpoint(note, ORIGIN, [KEY.public])
 
 

@@ -38,10 +38,10 @@ def test_each_vector_has_its_verdict(vector: dict[str, str]) -> None:
     key = PublicKey(Scheme(vector["scheme"]), bytes.fromhex(vector["spki"]), vector["application"])
     assert key.fingerprint == vector["fingerprint"]
     signature, signed = bytes.fromhex(vector["signature"]), bytes.fromhex(vector["signed"])
-    if "refusal" not in vector:
+    if "error" not in vector:
         key.verify(signature, signed)
         return
-    with refuses(BadSignatureError, vector["refusal"]):
+    with refuses(BadSignatureError, vector["error"]):
         key.verify(signature, signed)
 
 
@@ -133,7 +133,7 @@ def test_a_key_as_openssh_writes_it_is_read_to_its_end() -> None:
 
 
 @pytest.mark.skipif(not shutil.which("ssh-keygen"), reason="no comparison, for want of ssh-keygen")
-@for_each_row("vector", [each for each in VECTORS if "refusal" not in each], ids=lambda each: each["name"])
+@for_each_row("vector", [each for each in VECTORS if "error" not in each], ids=lambda each: each["name"])
 def test_ssh_keygen_accepts_each_signature(vector: dict[str, str], tmp_path: Path) -> None:
     key = PublicKey(Scheme(vector["scheme"]), bytes.fromhex(vector["spki"]), vector["application"])
     assert not key.is_plain

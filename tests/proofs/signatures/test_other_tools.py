@@ -44,9 +44,9 @@ def openssl(*arguments: str | Path, accepted: bool = True) -> bytes:
 
 
 def verify_with_openssl(
-    folder: Path, key: PublicKey, signature: bytes, message: bytes, *, accepted: bool
+    directory: Path, key: PublicKey, signature: bytes, message: bytes, *, accepted: bool
 ) -> None:
-    public, made, text = folder / "key.pem", folder / "signature", folder / "message"
+    public, made, text = directory / "key.pem", directory / "signature", directory / "message"
     public.write_bytes(key.to_pem())
     made.write_bytes(signature)
     text.write_bytes(message)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Every refusal names the path, what was expected and what came; what nobody asked for refuses the whole."""
+"""Every error names the path, what was expected and what came; what nobody asked for refuses the whole."""
 
 from collections.abc import Callable
 from enum import StrEnum
@@ -22,7 +22,7 @@ REQUEST: dict[str, JsonValue] = {
     "kind": "release",
     "product": "editor",
     "size": 3,
-    "drill": False,
+    "demo": False,
     "roles": ["engineering", "security"],
     "subjects": [{"name": "editor.tar.gz", "digest": {"sha256": "00"}}],
     "policy": {"version": 7},
@@ -35,7 +35,7 @@ def test_every_field_is_read_by_its_type() -> None:
     assert fields.choice("kind", Kind) is Kind.RELEASE
     assert fields.text("product") == "editor"
     assert fields.integer("size", at_least=1, at_most=3) == 3
-    assert fields.flag("drill") is False
+    assert fields.flag("demo") is False
     assert fields.texts("roles") == ["engineering", "security"]
     (subject,) = fields.objects("subjects")
     assert subject.text("name") == "editor.tar.gz"
@@ -66,7 +66,7 @@ REFUSED: list[tuple[str, JsonValue, Reader, str]] = [
         lambda f: f.integer("size", at_least=1, at_most=8),
         "size: expected an integer, 1 to 8, got 9",
     ),
-    ("number for flag", {"drill": 0}, lambda f: f.flag("drill"), "drill: expected true or false, got 0"),
+    ("number for flag", {"demo": 0}, lambda f: f.flag("demo"), "demo: expected true or false, got 0"),
     (
         "list for object",
         {"policy": []},
@@ -117,15 +117,15 @@ REFUSED: list[tuple[str, JsonValue, Reader, str]] = [
 
 @for_each_row(("value", "reader", "message"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED])
 def test_a_field_of_another_type_is_refused(value: JsonValue, reader: Reader, message: str) -> None:
-    with pytest.raises(FormatError) as refusal:
+    with pytest.raises(FormatError) as error:
         reader(FieldReader(value, "request"))
-    assert refusal.value.facts["detail"] == f"request{'' if message.startswith('[') else '.'}{message}"
+    assert error.value.facts["detail"] == f"request{'' if message.startswith('[') else '.'}{message}"
 
 
-def test_a_very_long_value_is_cut_in_the_refusal() -> None:
-    with pytest.raises(FormatError) as refusal:
+def test_a_very_long_value_is_cut_in_the_error() -> None:
+    with pytest.raises(FormatError) as error:
         FieldReader({"size": "x" * 1000}).integer("size")
-    assert len(str(refusal.value.facts["detail"])) < 120
+    assert len(str(error.value.facts["detail"])) < 120
 
 
 def test_a_document_that_is_no_object_is_refused() -> None:

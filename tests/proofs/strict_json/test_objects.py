@@ -29,7 +29,7 @@ from tests.proofs.error_assertions import refuses
 HASH = b"\x07" * 32
 
 
-class Colour(StrEnum):
+class Color(StrEnum):
     RED = "red"
     BLUE = "blue"
 
@@ -42,7 +42,7 @@ class Place(JsonObject):
 class Box(JsonObject):
     place: Inline[Place]
     label: NotInJson[str]
-    colour: Colour
+    color: Color
     lasts: Annotated[timedelta, Bounds(1, 60)]
     packed: datetime
     owners: Annotated[frozenset[Name], Bounds(1, 2)]
@@ -61,7 +61,7 @@ class Box(JsonObject):
 BOX = Box(
     place=Place(shelf="a", row=1),
     label="L",
-    colour=Colour.RED,
+    color=Color.RED,
     lasts=timedelta(seconds=9),
     packed=datetime(2026, 12, 23, tzinfo=UTC),
     owners=frozenset({"erin", "bob"}),
@@ -71,7 +71,7 @@ BOX = Box(
 WRITTEN: dict[str, JsonValue] = {
     "shelf": "a",
     "row": 1,
-    "colour": "red",
+    "color": "red",
     "lasts_seconds": 9,
     "packed": "2026-12-23T00:00:00.000Z",
     "owners": ["bob", "erin"],
@@ -117,7 +117,7 @@ def test_an_object_that_was_read_is_written_unchanged(more: dict[str, JsonValue]
             61,
             "box.lasts_seconds: expected an integer, 1 to 60, got 61",
         ),
-        ("colour", "green", "box.colour: expected one of red, blue"),
+        ("color", "green", "box.color: expected one of red, blue"),
         ("owners", [], "box.owners: expected 1 to 2 items"),
         ("owners", ["a", "a"], "box.owners: expected each item once"),
         ("owners", ["b", "a"], "box.owners: expected each item once, in ascending order"),

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""One row per malformation: each document is refused for its own reason, and its sound neighbour is read."""
+"""One row per malformation: each document is refused for its own reason, and its sound neighbor is read."""
 
 import json
 import sys
@@ -103,9 +103,9 @@ REFUSED = [
 
 @for_each_row(("document", "detail"), [row[1:] for row in REFUSED], ids=[row[0] for row in REFUSED])
 def test_a_malformed_document_is_refused_for_its_own_reason(document: bytes, detail: str) -> None:
-    with refuses(FormatError, detail) as refusal:
+    with refuses(FormatError, detail) as error:
         read_json(document)
-    said = str(refusal.value.facts["detail"])
+    said = str(error.value.facts["detail"])
     assert said.isprintable()
     assert len(said) < 250
 
@@ -164,7 +164,7 @@ def test_reading_the_deepest_document_needs_little_of_the_stack() -> None:
     assert isinstance(value, dict)
 
 
-def test_the_refusal_of_a_malformed_document_says_where() -> None:
+def test_the_error_of_a_malformed_document_says_where() -> None:
     with refuses(FormatError, "line 2 column 7"):
         read_json(b'{"a": 1,\n "b": !}')
 

@@ -130,7 +130,7 @@ def test_malformed_addresses_are_refused(text: str) -> None:
         "ü" * 256,
     ],
 )
-def test_any_path_below_a_folder_names_an_artifact(text: str) -> None:
+def test_any_path_below_a_directory_names_an_artifact(text: str) -> None:
     assert values.check_artifact_name(text) == text
 
 
@@ -141,6 +141,6 @@ def test_any_path_below_a_folder_names_an_artifact(text: str) -> None:
         *("a\x00", "a\n", "a\x1f", "a\x7f", "a\x9f", "ü" * 256 + "x"),
     ],
 )
-def test_no_artifact_leaves_its_folder_has_a_control_or_exceeds_512_bytes(text: str) -> None:
+def test_no_artifact_leaves_its_directory_has_a_control_or_exceeds_512_bytes(text: str) -> None:
     with refuses(FormatError, "expected a relative path"):
         values.check_artifact_name(text)

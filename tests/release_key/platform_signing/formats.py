@@ -8,7 +8,7 @@ from tests.keys.ssh import SOFTHSM
 
 
 class PackageFormat(Frozen):
-    """Its lines are for ``sh -e``.  They run in folders that lie side by side."""
+    """Its lines are for ``sh -e``.  They run in directories that lie side by side."""
 
     name: str
     programs: str
@@ -19,7 +19,7 @@ class PackageFormat(Frozen):
     verify: str
     """Run in ``dist``, and in ``signed``."""
     unsigned: str
-    """A pattern for the verifier's reason to refuse, so that no broken line passes for a refusal."""
+    """A pattern for the verifier's reason to refuse, so that no broken line passes for an error."""
 
 
 AUTHORITY = """

@@ -22,26 +22,26 @@ def find_missing(formats: Sequence[PackageFormat]) -> list[str]:
 
 
 class SigningHarness:
-    """Its folders are ``signing``, ``build``, ``dist``, and at last ``signed``."""
+    """Its directories are ``signing``, ``build``, ``dist``, and at last ``signed``."""
 
-    def __init__(self, folder: Path, environment: Mapping[str, str]) -> None:
-        self.folder = folder
+    def __init__(self, directory: Path, environment: Mapping[str, str]) -> None:
+        self.directory = directory
         for name in ("signing", "build", "dist", "signed", "home"):
-            (folder / name).mkdir()
-        shutil.copy(EXAMPLE, folder / "signing")
+            (directory / name).mkdir()
+        shutil.copy(EXAMPLE, directory / "signing")
         self.environment = {
             "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
-            "HOME": str(folder / "home"),
-            "TMPDIR": str(folder / "home"),
+            "HOME": str(directory / "home"),
+            "TMPDIR": str(directory / "home"),
             "LC_ALL": "C.UTF-8",
-            "SOFTHSM2_CONF": str(folder / "signing/softhsm.conf"),
+            "SOFTHSM2_CONF": str(directory / "signing/softhsm.conf"),
             **environment,
         }
 
     def attempt(self, lines: str, where: str = ".") -> CommandResult:
         done = subprocess.run(
             ["sh", "-ec", lines],
-            cwd=self.folder / where,
+            cwd=self.directory / where,
             env=self.environment,
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -78,10 +78,10 @@ def open_workshop(**environment: str) -> Iterator[SigningHarness]:
     """Yield an empty one, and leave no agent of gpg behind."""
     # By this mark the gate finds what was left running.
     mark = {name: value for name, value in os.environ.items() if name == "QUORUMSEAL_GATE"}
-    with tempfile.TemporaryDirectory() as folder:  # short: gpg's socket has room for a hundred letters
+    with tempfile.TemporaryDirectory() as directory:  # short: gpg's socket has room for a hundred letters
         try:
-            yield SigningHarness(Path(folder), mark | environment)
+            yield SigningHarness(Path(directory), mark | environment)
         finally:
-            for keyring in Path(folder).rglob("pubring.kbx"):
+            for keyring in Path(directory).rglob("pubring.kbx"):
                 home = os.environ | {"GNUPGHOME": str(keyring.parent)}
                 subprocess.run(["gpgconf", "--kill", "all"], env=home, check=False)

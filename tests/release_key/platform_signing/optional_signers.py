@@ -53,7 +53,7 @@ JSIGN = replace(
     programs="jsign java vault osslsigncode openssl",
     keys=(AUTHORITY, key_in_vault("code", "rsa-3072"), certificate("code"), "echo code:1 >code.vault"),
 )
-NOTATION_FOLDER = """
+NOTATION_DIRECTORY = """
 mkdir notation; cat >notation/signingkeys.json <<END
 {"default": "acme", "keys": [{"name": "acme", "keyPath": "$PWD/images.key", "certPath": "$PWD/images.pem"}]}
 END
@@ -71,7 +71,7 @@ NOTATION = PackageFormat(
         AUTHORITY,
         key_in_file("images"),
         certificate("images"),
-        NOTATION_FOLDER,
+        NOTATION_DIRECTORY,
         NOTATION_TRUST,
         REPOSITORY,
     ),

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An organisation releases what a workshop has built, and ``release-key sign --script`` is asked for it."""
+"""An organization releases what a workshop has built, and ``release-key sign --script`` is asked for it."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -27,16 +27,18 @@ class Releases:
     """Each has all files of ``dist``, and these images."""
 
     def __init__(self, workshop: SigningHarness, images: Sequence[Subject] = ()) -> None:
-        self.workshop, self.folder = workshop, workshop.folder
-        (self.folder / "noting").write_text(_NOTING)
-        (self.folder / "noting").chmod(0o700)
-        (self.folder / "trust.json").write_bytes(write_file(InMemoryOrg().trust))
+        self.workshop, self.directory = workshop, workshop.directory
+        (self.directory / "noting").write_text(_NOTING)
+        (self.directory / "noting").chmod(0o700)
+        (self.directory / "trust.json").write_bytes(write_file(InMemoryOrg().trust))
         made = workshop.run("quorumseal release-key create --product widget --trust trust.json --json").json
         listed = read_plan(_PLAN + made["release_key"]["policy"]).release_keys
-        self.office = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=listed, rules=RULES)
-        signed_policy = load_policy(self.office.store, self.office.state.policy.digest).signed
-        adopt_policy(signed_policy, self.folder / "quorumseal-release-key")  # The coordinator would send it.
-        dist = self.folder / "dist"
+        self.org = InMemoryOrg(at=now() - 60 * MINUTE, release_keys=listed, rules=RULES)
+        signed_policy = load_policy(self.org.store, self.org.state.policy.digest).signed
+        adopt_policy(
+            signed_policy, self.directory / "quorumseal-release-key"
+        )  # The coordinator would send it.
+        dist = self.directory / "dist"
         self.files = sorted(each.relative_to(dist).as_posix() for each in dist.rglob("*") if each.is_file())
         built = [subject(name, (dist / name).read_bytes()) for name in self.files]
         self.artifacts = tuple(sorted([*built, *images], key=lambda each: each.name))
@@ -45,12 +47,14 @@ class Releases:
     def sign(self) -> None:
         """Fill ``signed``, and see that ``verify`` takes all of it."""
         answer = self._ask(self.bundle)
-        assert answer.exit == 0, answer.text + (self.folder / "quorumseal-release-key/signed.log").read_text()
+        assert answer.exit == 0, (
+            answer.text + (self.directory / "quorumseal-release-key/signed.log").read_text()
+        )
         assert len(self._take_started()) == len(self.artifacts)
         self.workshop.run("tar -x -f answer.tar -C signed")
         self.workshop.run("quorumseal verify signed --platform-signed --trust trust.json --version 1.0")
 
-    def check_refusals(self) -> None:
+    def check_errors(self) -> None:
         """It ends with the revocation, so sign first."""
         whole = read_file(self.bundle, Bundle)
         request, first, _, commit = whole.entries
@@ -64,11 +68,11 @@ class Releases:
         self._check_refused("release.revoked", self.bundle)
 
     def _release(self, version: str, **changes: Any) -> bytes:
-        return self.office.bundle(self.office.release(version, artifacts=self.artifacts, **changes))
+        return self.org.bundle(self.org.release(version, artifacts=self.artifacts, **changes))
 
     def _ask(self, bundle: bytes, files: str = "dist") -> CommandResult:
-        (self.folder / "widget@1.0.quorumseal.json").write_bytes(bundle)
-        (self.folder / "status.json").write_bytes(self.office.status_file())
+        (self.directory / "widget@1.0.quorumseal.json").write_bytes(bundle)
+        (self.directory / "status.json").write_bytes(self.org.status_file())
         return self.workshop.attempt(
             f"tar -c --sort=name widget@1.0.quorumseal.json status.json -C {files} . |"
             " quorumseal release-key sign quorumseal-release-key --script ./noting >answer.tar"
@@ -78,11 +82,11 @@ class Releases:
         refused = self._ask(bundle, files)
         assert (refused.exit != 0, f"[{code}]" in refused.err) == (True, True), f"{code}: {refused.text}"
         assert self._take_started() == [], code
-        assert (self.folder / "answer.tar").read_bytes() == b"", code
+        assert (self.directory / "answer.tar").read_bytes() == b"", code
 
     def _take_started(self) -> list[str]:
         """Return the script's arguments since the last look."""
-        notes = self.folder / "noting.started"
+        notes = self.directory / "noting.started"
         started = notes.read_text().splitlines() if notes.exists() else []
         notes.unlink(missing_ok=True)
         return started

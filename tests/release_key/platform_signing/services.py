@@ -66,20 +66,20 @@ def check_file(kind: PackageFormat, workshop: SigningHarness) -> None:
     releases = Releases(workshop)
     releases.sign()
     workshop.check_verifier(kind)
-    releases.check_refusals()
+    releases.check_errors()
 
 
 def check_image(kind: PackageFormat, workshop: SigningHarness) -> None:
     """Other bytes are here an image that takes the tag after the approval."""
     tagged = f"localhost:{workshop.environment['REGISTRY']}/widget:approved"
-    image = subject("widget-image", (workshop.folder / "build/manifest").read_bytes())
+    image = subject("widget-image", (workshop.directory / "build/manifest").read_bytes())
     releases = Releases(workshop, [replace(image, uri=f"oci://{tagged}")])
     workshop.run('crane tag "$(cat other)" approved', "build")
     workshop.check_unsigned(kind)
     releases.sign()
     workshop.run(kind.verify, "signed")
     workshop.run("cp other image", "build")
-    releases.check_refusals()
+    releases.check_errors()
     workshop.check_unsigned(kind)
 
 
@@ -88,12 +88,12 @@ def serving(service: Service, workshop: SigningHarness) -> Iterator[None]:
     port, spare, metrics = (free_address().partition(":")[2] for _ in range(3))
     workshop.environment[service.name] = port
     workshop.run(service.keys, "signing")
-    log = workshop.folder / f"{service.name}.log"
+    log = workshop.directory / f"{service.name}.log"
     with (
         log.open("w") as written,
         subprocess.Popen(
             ["sh", "-c", f"exec {service.serve}"],
-            cwd=workshop.folder / "signing",
+            cwd=workshop.directory / "signing",
             env=workshop.environment | {"SPARE": spare, "METRICS": metrics},
             stdout=written,
             stderr=written,

@@ -19,4 +19,4 @@ def test_stock_verifiers_accept_what_a_quorum_approved_and_no_signer_starts_for_
         releases.sign()
         for each in FORMATS:
             workshop.check_verifier(each)
-        releases.check_refusals()
+        releases.check_errors()

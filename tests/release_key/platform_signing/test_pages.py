@@ -35,10 +35,10 @@ class Reader:
     """alice, who types what a page says; bob and carol do what its comments ask of others."""
 
     def __init__(self, workshop: SigningHarness, team: ProcessOrg) -> None:
-        self.workshop, self.team, self.folder = workshop, team, workshop.folder
+        self.workshop, self.team, self.directory = workshop, team, workshop.directory
         self._variables = ""
-        editor = self.folder / "editor"
-        editor.write_text(f'#!/bin/sh\ncat {self.folder}/copied >>"$1"\n')
+        editor = self.directory / "editor"
+        editor.write_text(f'#!/bin/sh\ncat {self.directory}/copied >>"$1"\n')
         editor.chmod(0o700)
         home = str(team.machine("alice"))
         workshop.environment |= {"HOME": home, "EDITOR": str(editor), "CHECKOUT": str(EXAMPLE.parents[2])}
@@ -66,7 +66,7 @@ class Reader:
         _, settings, policy, *_ = (part.splitlines() for part in instructions.split("\n\n"))
         with (self.team.machine(OPERATOR) / "quorumseal-coordinator/coordinator.toml").open("a") as file:
             file.write("\n".join(["", *settings[-2:]]))
-        (self.folder / "copied").write_text("\n".join(policy[-3:]))
+        (self.directory / "copied").write_text("\n".join(policy[-3:]))
 
     def _release(self, line: str) -> None:
         """A first program brings warnings, and an rpm an alarm; the screen says how to go on."""
@@ -78,12 +78,12 @@ class Reader:
             self.workshop.run(f"{line} {options}")
         release, files = shlex.split(line)[2:4]
         for name in ("bob", "carol"):
-            self.team.run(name, f"approve {release} {self.folder / files} {options}")
+            self.team.run(name, f"approve {release} {self.directory / files} {options}")
 
     def follow(self, page: str, *builds: str) -> None:
         """Begin with what its first sentence presumes."""
         self.type(*commands_of("windows.md")[0][:3])
-        shutil.copy(EXAMPLE, self.folder)
+        shutil.copy(EXAMPLE, self.directory)
         for lines in builds:
             self.workshop.run(lines, "build")
         commands = [each for block in commands_of(page) for each in block]
@@ -96,8 +96,8 @@ class Reader:
 def reading(programs: str) -> Iterator[Reader]:
     if missing := [each for each in programs.split() if not shutil.which(each)]:
         pytest.skip(f"a page, for want of {', '.join(missing)}")
-    with open_workshop() as workshop, gather(workshop.folder / "home") as team:
-        (workshop.folder / "signed").rmdir()
+    with open_workshop() as workshop, gather(workshop.directory / "home") as team:
+        (workshop.directory / "signed").rmdir()
         yield Reader(workshop, team.found())
 
 
@@ -105,7 +105,7 @@ def test_a_newcomer_gets_a_signed_exe_out_of_an_approved_release_in_seven_comman
     signing, checking = commands_of("windows.md")
     assert len(signing) == 7
     with reading("osslsigncode openssl") as alice:
-        (alice.folder / "dist/widget.exe").write_bytes(windows_program())
+        (alice.directory / "dist/widget.exe").write_bytes(windows_program())
         alice.type("quorumseal request widget@1.0 dist", *signing, *checking)
 
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An office whose release key is in shares: real holders on real replicas, and a keeper beside the office."""
+"""An org whose release key is in shares: real holders on real replicas, and a keeper beside the org."""
 
 import os
 import threading
@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, cast
 
+from quorumseal.addon_api.log_subscribers import SubscriberHost
 from quorumseal.addon_api.rpc import AddOnCall, CallHandler
 from quorumseal.errors import UserFacingError
 from quorumseal.frozen import replace
@@ -73,14 +74,14 @@ class ThresholdHarness:
 
     is_serving = True
 
-    def __init__(self, folder: Path, stack: ExitStack) -> None:
-        self.laptops, self._stack = AgentFactory(folder, stack), stack
-        self.office = self.laptops.office
-        self.office.now = datetime.now(UTC).replace(microsecond=0) - timedelta(minutes=50)
+    def __init__(self, directory: Path, stack: ExitStack) -> None:
+        self.laptops, self._stack = AgentFactory(directory, stack), stack
+        self.org = self.laptops.org
+        self.org.now = datetime.now(UTC).replace(microsecond=0) - timedelta(minutes=50)
         self.papers = {KEY.id: write_message(MADE)}
         self.troubles: dict[str, str] = {}
         self.handlers: dict[str, CallHandler] = {}
-        self.keeper = ThresholdKeyManager(cast("SubscriberHost", self))
+        self.keeper = ThresholdKeyManager(cast(SubscriberHost, self))
         self.name_holders(HOLDERS)
         for each in HOLDERS.split():
             self.kept(each).keep(MADE)
@@ -90,19 +91,19 @@ class ThresholdHarness:
         holders = KeyShareHolders(
             key=KEY.id, names=names(who), needed=needed, one_administrator=frozenset(), making=making
         )
-        notes = replace(self.office.terms, holders=holders).to_json()
-        self.office.change(notes=notes, release_keys=(ReleaseKey(key=KEY, products=names(products)),))
-        self.office.look()
+        notes = replace(self.org.settings, holders=holders).to_json()
+        self.org.change(notes=notes, release_keys=(ReleaseKey(key=KEY, products=names(products)),))
+        self.org.look()
 
     def kept(self, name: str) -> StoredShares:
-        return StoredShares(self.laptops.home(name).folder)
+        return StoredShares(self.laptops.home(name).directory)
 
     def messages(self, asked: Request) -> tuple[bytes, ...]:
         return messages_of("acme", asked, MADE.public_key)
 
     def sign(self, asked: Request) -> None:
         for message, signature in self.keeper.sign(
-            self.office.state, asked.digest, self.messages(asked)
+            self.org.state, asked.digest, self.messages(asked)
         ).items():
             MADE.public_key.verify(signature, message)
 
@@ -157,7 +158,7 @@ class ThresholdHarness:
 
     @contextmanager
     def log(self) -> Iterator[tuple[LogState, LogHistory]]:
-        yield self.office.state, self.office.store
+        yield self.org.state, self.org.store
 
     def answer_calls(self, add_on: str, handler: CallHandler) -> None:
         self.handlers[add_on] = handler

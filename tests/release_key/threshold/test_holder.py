@@ -46,7 +46,7 @@ def signs(site: ThresholdHarness, holder: KeyShareHolder, asked: Request) -> boo
 
 
 def after(site: ThresholdHarness, then: Callable[[], object]) -> Request:
-    asked = site.office.release()
+    asked = site.org.release()
     then()
     return asked
 
@@ -55,12 +55,12 @@ def after(site: ThresholdHarness, then: Callable[[], object]) -> Request:
 @pytest.mark.parametrize(
     ("make", "said"),
     [
-        (lambda site: site.office.approve(site.office.ask(), "alice"), "does not stand"),
-        (lambda site: site.office.release(action="break-glass"), "does not stand"),
-        (lambda site: after(site, lambda: site.office.release(action="revoke")), "does not stand"),
-        (lambda site: after(site, lambda: site.office.release(action="hold")), "does not stand"),
-        (lambda site: site.office.release() and site.office.release(action="revoke"), "does not stand"),
-        (lambda site: replace(site.office.release(), digest=FIRST_HEAD), "ceremony.unknown"),
+        (lambda site: site.org.approve(site.org.ask(), "alice"), "does not stand"),
+        (lambda site: site.org.release(action="break-glass"), "does not stand"),
+        (lambda site: after(site, lambda: site.org.release(action="revoke")), "does not stand"),
+        (lambda site: after(site, lambda: site.org.release(action="hold")), "does not stand"),
+        (lambda site: site.org.release() and site.org.release(action="revoke"), "does not stand"),
+        (lambda site: replace(site.org.release(), digest=FIRST_HEAD), "ceremony.unknown"),
         (
             lambda site: after(site, lambda: site.name_holders("alice bob carol", products="gadget")),
             "not let",
@@ -80,22 +80,22 @@ def test_no_holder_signs_for_what_is_not_released_or_with_former_holders(
 def test_a_release_that_is_revoked_meanwhile_gets_no_more_signatures_even_if_that_is_hidden(
     site: ThresholdHarness,
 ) -> None:
-    asked, holder = site.office.release(), site.holder()
+    asked, holder = site.org.release(), site.holder()
     assert signs(site, holder, asked)
-    before = branch_of(site.office)
-    site.office.release(action="revoke")
+    before = branch_of(site.org)
+    site.org.release(action="revoke")
     with pytest.raises(QuorumsealError, match="does not stand"):
         signs(site, holder, asked)
-    site.laptops.link.office = before
+    site.laptops.link.org = before
     with pytest.raises(QuorumsealError) as raised:
         signs(site, holder, asked)
     assert raised.value.code == "log.behind"
 
 
 def test_no_holder_signs_under_settings_that_it_cannot_read(site: ThresholdHarness) -> None:
-    request = site.office.release()
-    site.office.change_by_newer_version()
-    site.office.look()
+    request = site.org.release()
+    site.org.change_by_newer_version()
+    site.org.look()
     with pytest.raises(QuorumsealError, match=r"policy\.unreadable"):
         signs(site, site.holder(), request)
 
@@ -103,7 +103,7 @@ def test_no_holder_signs_under_settings_that_it_cannot_read(site: ThresholdHarne
 def test_an_unreadable_past_policy_does_not_stop_holders_from_comparing_their_shares(
     site: ThresholdHarness,
 ) -> None:
-    current = site.office.state.policy
+    current = site.org.state.policy
     policies = [replace(current, notes={"future_setting": True}), current]
     check_copy(MADE, policies)
     assert not is_newer(MADE, MADE, policies)
@@ -112,18 +112,18 @@ def test_an_unreadable_past_policy_does_not_stop_holders_from_comparing_their_sh
 def test_no_holder_signs_by_a_log_that_stands_still(site: ThresholdHarness) -> None:
     later = datetime.now(UTC) + 3 * HOUR
     with pytest.raises(QuorumsealError, match="stands still"):
-        signs(site, site.holder(now=lambda: later), site.office.release())
+        signs(site, site.holder(now=lambda: later), site.org.release())
 
 
 def test_no_holder_signs_other_bytes_under_an_approved_release(site: ThresholdHarness) -> None:
-    asked, other, holder = site.office.release(), site.office.release("2.0"), site.holder()
+    asked, other, holder = site.org.release(), site.org.release("2.0"), site.holder()
     for message in (b"", b"other bytes", bytes(64) + site.messages(asked)[0], site.messages(other)[-1]):
         with pytest.raises(QuorumsealError, match="no such signature"):
             ask(holder, sign=question_for(holder, asked, message))
 
 
 def test_no_nonces_serve_for_two_questions(site: ThresholdHarness) -> None:
-    asked, holder = site.office.release(), site.holder()
+    asked, holder = site.org.release(), site.holder()
     question = question_for(holder, asked, site.messages(asked)[0])
     assert ask(holder, sign=question).part
     second = replace(question, message=digest_of(site.messages(asked)[1]))
@@ -135,7 +135,7 @@ def test_no_nonces_serve_for_two_questions(site: ThresholdHarness) -> None:
 
 
 def test_a_machine_that_was_put_back_to_an_earlier_moment_does_not_sign(site: ThresholdHarness) -> None:
-    asked, clock = site.office.release(), [datetime.now(UTC)]
+    asked, clock = site.org.release(), [datetime.now(UTC)]
     holder = site.holder(now=lambda: clock[-1])
     for moved in (2 * MINUTE, timedelta(seconds=-1)):
         question = question_for(holder, asked, site.messages(asked)[0])
@@ -145,7 +145,7 @@ def test_a_machine_that_was_put_back_to_an_earlier_moment_does_not_sign(site: Th
 
 
 def test_a_holder_signs_only_with_enough_holders_and_with_its_own_nonces(site: ThresholdHarness) -> None:
-    asked, holder = site.office.release(), site.holder()
+    asked, holder = site.org.release(), site.holder()
     message = site.messages(asked)[0]
     rows: tuple[dict[str, Any], ...] = (
         *({"others": each} for each in ((2,), (2, 2), (2, 99), (1, 2, 3))),
@@ -190,7 +190,7 @@ def test_agents_deal_and_confirm_only_for_agents_of_the_policy(site: ThresholdHa
     ):
         with pytest.raises(QuorumsealError):
             ask(holder, confirm=made)
-    site.office.block("dan", "alice bob")
+    site.org.block("dan", "alice bob")
     with pytest.raises(QuorumsealError, match="blocked"):
         ask(holder, deal=plan)
 
@@ -224,7 +224,7 @@ def test_a_yes_to_handing_on_is_good_for_one_policy(site: ThresholdHarness) -> N
     holder, plan = site.holder(), plan_for("alice bob carol rita", old_holders=MADE.plan.holders[:3])
     with pytest.raises(QuorumsealError, match="not handed it on"):
         ask(holder, deal=plan)
-    site.kept("alice").agree(site.office.state.policy, MADE)
+    site.kept("alice").agree(site.org.state.policy, MADE)
     assert ask(holder, deal=plan).dealing
     with pytest.raises(QuorumsealError, match="other holders"):
         ask(holder, deal=replace(plan, needed=2))

@@ -53,7 +53,7 @@ def order(site: ThresholdHarness, who: str = "alice carol", by: str = "alice") -
 def test_enough_holders_sign_and_the_others_are_named(
     site: ThresholdHarness, change: Change, said: str
 ) -> None:
-    asked = site.office.release()
+    asked = site.org.release()
     site.run(HOLDERS, {"alice": change})
     site.sign(asked)
     assert [*site.troubles] == ["alice"]
@@ -63,7 +63,7 @@ def test_enough_holders_sign_and_the_others_are_named(
 def test_too_few_holders_are_named_and_no_other_key_stands_in_for_one(
     site: ThresholdHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    asked = site.office.release()
+    asked = site.org.release()
     site.run("alice bob")
     call = write_message(site.holder("carol").make_call(None))
     site.handlers[HOLDING](AddOnCall(caller="carol", key=agent_key("mallory").public, message=call))
@@ -135,17 +135,17 @@ def test_a_key_is_handed_on_after_enough_agreed_and_nobody_brings_the_old_shares
 ) -> None:
     """dan agrees and deals nothing; that must not stop it."""
     monkeypatch.setattr(key_manager, "ASK_AGAIN_SECONDS", 0)
-    asked = site.office.release()
+    asked = site.org.release()
     site.name_holders("alice bob carol rita")
     site.run(f"{HOLDERS} rita", {"dan": lambda answer: replace(answer, dealing=None)})
     site.sign(asked)  # those who remain go on meanwhile
     for name in ("alice", "dan"):
-        site.kept(name).agree(site.office.state.policy, MADE)
+        site.kept(name).agree(site.org.state.policy, MADE)
     site.work_until(
         lambda: "bob and carol: no release-key reshare yet" in site.troubles.get("new holders", "")
     )
     for name in ("bob", "carol"):
-        site.kept(name).agree(site.office.state.policy, MADE)
+        site.kept(name).agree(site.org.state.policy, MADE)
     site.work_until(lambda: site.kept("rita").find_key() and not site.kept("dan").find_key())
     later = site.kept("rita").find_key()
     assert ask(site.holder("rita"), compare=StoredThresholdKey(key=MADE)).newer == later

@@ -13,13 +13,13 @@ from tests.harness.process_org import ProcessOrg, gather
 
 def fetch_signed(team: ProcessOrg, version: str) -> bytes:
     """Return the key that signed."""
-    folder = team.machine("consumer") / f"widget@{version}.signatures"
-    while not folder.exists():
+    directory = team.machine("consumer") / f"widget@{version}.signatures"
+    while not directory.exists():
         time.sleep(1)
-        team.run("alice", f"fetch widget@{version} --to {folder.parent}", ends=None)
+        team.run("alice", f"fetch widget@{version} --to {directory.parent}", ends=None)
     line = "ssh-keygen -Y verify -f release-key.ssh -I acme -n file -s SHA256SUMS.ssh.sig"
-    subprocess.run(line.split(), input=(folder / "SHA256SUMS").read_bytes(), cwd=folder, check=True)
-    return (folder / "release-key.pem").read_bytes()
+    subprocess.run(line.split(), input=(directory / "SHA256SUMS").read_bytes(), cwd=directory, check=True)
+    return (directory / "release-key.pem").read_bytes()
 
 
 @pytest.mark.slow

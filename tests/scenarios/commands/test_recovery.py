@@ -26,7 +26,7 @@ from signer_agent.organization.proposals import read_memory, report_proposal
 from tests.governance.harness import first_proposal
 from tests.harness import documents
 from tests.harness.agents import code_of, open_laptops
-from tests.harness.in_memory_org import TERMS
+from tests.harness.in_memory_org import SETTINGS
 from tests.harness.keys import key
 from tests.harness.process_org import ProcessOrg
 from tests.harness.unchecked_log import UncheckedLog
@@ -106,7 +106,7 @@ def test_a_thiefs_proposal_is_signed_neither_by_yes_nor_after_the_block(team: Pr
     assert team.run("thief", "policy sign --yes", ends=None).code == "caller.unknown"
 
 
-def forge_release(status: bytes, root_keys: list[Path], folder: Path) -> None:
+def forge_release(status: bytes, root_keys: list[Path], directory: Path) -> None:
     """Write widget 6.6 with a bundle and a status file, using only a public status file and root keys."""
     file, at = read_file(status, StatusFile), datetime.now(UTC).replace(microsecond=0)
     true, outcomes = (
@@ -137,9 +137,9 @@ def forge_release(status: bytes, root_keys: list[Path], folder: Path) -> None:
     outcomes = (*outcomes, Outcome(commit=log.commit(asked, at).digest))
     entry = log.state(outcomes, at)
     log.cosign("x", at)
-    (folder / artifact.name).write_bytes(b"malware")
-    (folder / "widget@6.6.quorumseal.json").write_bytes(log.bundle(asked))
-    (folder / "status.json").write_bytes(log.status_file(entry, outcomes, at))
+    (directory / artifact.name).write_bytes(b"malware")
+    (directory / "widget@6.6.quorumseal.json").write_bytes(log.bundle(asked))
+    (directory / "status.json").write_bytes(log.status_file(entry, outcomes, at))
 
 
 def test_retired_root_keys_forge_nothing_for_a_consumer_with_a_new_trust_file(team: ProcessOrg) -> None:
@@ -197,11 +197,11 @@ def test_an_adoption_names_the_proposals_that_it_makes_stale(team: ProcessOrg) -
 
 def test_the_last_signer_fails_if_the_coordinator_withholds_the_policy(tmp_path: Path) -> None:
     with open_laptops(tmp_path) as laptops:
-        agent, proposal = laptops.synced("bob"), laptops.office.propose("alice bob")
-        review = review_change(proposal, read_memory(agent), at=laptops.office.now)
+        agent, proposal = laptops.synced("bob"), laptops.org.propose("alice bob")
+        review = review_change(proposal, read_memory(agent), at=laptops.org.now)
         report = partial(report_proposal, agent, proposal, review, agent.state, since=None, as_json=True)
         assert code_of(report) == "proposal.not_adopted"
-        laptops.office.adopt(proposal)
+        laptops.org.adopt(proposal)
         assert code_of(report) is None
 
 
@@ -214,9 +214,9 @@ def test_being_shut_out_suggests_an_adoption_only_to_the_member_whom_the_policy_
 
     with open_laptops(tmp_path) as laptops:
         agent = laptops.synced("bob")
-        agents = tuple(listed for listed in TERMS.agents if listed.name != removed)
-        proposal = laptops.office.propose("alice bob", notes=replace(TERMS, agents=agents).to_json())
-        review = review_change(proposal, read_memory(agent), at=laptops.office.now)
+        agents = tuple(listed for listed in SETTINGS.agents if listed.name != removed)
+        proposal = laptops.org.propose("alice bob", notes=replace(SETTINGS, agents=agents).to_json())
+        review = review_change(proposal, read_memory(agent), at=laptops.org.now)
         laptops.link.change_page = shut_out
         report = partial(report_proposal, agent, proposal, review, agent.state, since=None, as_json=False)
         assert code_of(report) == expected
@@ -230,7 +230,7 @@ def test_join_with_yes_signs_no_new_log_that_also_changes_the_policy(tmp_path: P
     ) as laptops:
         agent, log = laptops.synced("alice"), replace(first.policy.log, origin="acme/2")
         no_veto = tuple(replace(rule, veto=frozenset()) for rule in first.policy.rules)
-        laptops.link.proposals = [laptops.office.propose("carol", log=log, rules=no_veto)]
+        laptops.link.proposals = [laptops.org.propose("carol", log=log, rules=no_veto)]
         arguments = Namespace(code=None, yes=True, json=True)
         assert code_of(lambda: _has_signed_new_log(agent, arguments)) == "proposal.unnamed"
         assert len(laptops.link.proposals) == 1

@@ -5,7 +5,7 @@ import shutil
 
 import pytest
 
-from tests.harness.operator_cli import FOLDER, vouch_for
+from tests.harness.operator_cli import DIRECTORY, vouch_for
 from tests.harness.process_org import OPERATOR, ProcessOrg
 
 pytestmark = pytest.mark.slow
@@ -15,10 +15,11 @@ def test_an_approval_and_an_audit_need_only_files(team: ProcessOrg) -> None:
     team.found()
     team.run("alice", f"request widget@1.0 {team.build('1.0')} --reason 'Fixes the parser' --yes")
     team.run("bob", "approve widget@1.0 --yes")
-    parcel = team.carry_log("alice", "carol")
+    transfer = team.carry_log("alice", "carol")
     team.stop()
     assert (
-        "Fixes the parser" in team.run("carol", f"approve widget@1.0 --from {parcel} --out signed --yes").text
+        "Fixes the parser"
+        in team.run("carol", f"approve widget@1.0 --from {transfer} --out signed --yes").text
     )
     team.give("bob", team.machine("carol") / "signed")
     team.serve()
@@ -29,15 +30,15 @@ def test_an_approval_and_an_audit_need_only_files(team: ProcessOrg) -> None:
     assert team.verify("1.0").exit == 0
 
     team.release("1.1")  # alice's agent sees neither approval, nor what the approvers found
-    parcel = team.carry_log("alice", "consumer")
+    transfer = team.carry_log("alice", "consumer")
     team.stop()
-    assert team.run("consumer", f"audit check {parcel} --trust trust.json --json").json["doubts"] == []
+    assert team.run("consumer", f"audit check {transfer} --trust trust.json --json").json["doubts"] == []
 
 
 def test_a_coordinator_that_shows_two_histories_is_refused_convicted_and_replaced(team: ProcessOrg) -> None:
     team.found().release("1.0")
     team.stop()
-    vouch_for(shutil.copytree(team.machine(OPERATOR), team.folder / "twin") / FOLDER / "coordinator.db")
+    vouch_for(shutil.copytree(team.machine(OPERATOR), team.directory / "twin") / DIRECTORY / "coordinator.db")
     team.serve()
     team.run("alice", f"request widget@1.1 {team.build('1.1')} --yes")
     honest = team.carry_log("alice", "consumer")

@@ -17,9 +17,9 @@ def test_the_option_goes_before_the_environment_and_stays_in_commands(
 ) -> None:
     monkeypatch.setenv("HOME", "/people/alice")
     monkeypatch.delenv("QUORUMSEAL_HOME", raising=False)
-    assert AgentHome.find(None).folder == Path("/people/alice/.quorumseal")
+    assert AgentHome.find(None).directory == Path("/people/alice/.quorumseal")
     monkeypatch.setenv("QUORUMSEAL_HOME", "/named")
-    assert (AgentHome.find(None).folder, AgentHome.find(None).command("list")) == (
+    assert (AgentHome.find(None).directory, AgentHome.find(None).command("list")) == (
         Path("/named"),
         "quorumseal list",
     )
@@ -34,14 +34,14 @@ def test_settings_are_read_back_also_from_a_home_that_was_moved(tmp_path: Path) 
         coordinator="acme.example:7443",
         key="ssh-agent:SHA256:abc",
         next_key='/keys/"ä\\\N{KEY}',
-        agent_key=home.folder / "agent.key",
+        agent_key=home.directory / "agent.key",
         fetch=("https://acme.example/",),
         approve_matching=True,
     )
     home.write_settings(settings)
-    assert (home.read_settings(), home.folder.stat().st_mode & 0o777) == (settings, 0o700)
-    moved = AgentHome(home.folder.rename(tmp_path / "moved"))
-    assert moved.read_settings() == replace(settings, agent_key=moved.folder / "agent.key")
+    assert (home.read_settings(), home.directory.stat().st_mode & 0o777) == (settings, 0o700)
+    moved = AgentHome(home.directory.rename(tmp_path / "moved"))
+    assert moved.read_settings() == replace(settings, agent_key=moved.directory / "agent.key")
 
 
 @pytest.mark.parametrize(
@@ -50,7 +50,7 @@ def test_settings_are_read_back_also_from_a_home_that_was_moved(tmp_path: Path) 
         ({}, "usage.home"),
         ({"agent.toml": SHORTEST, "state/journal.sqlite": ""}, "home.format"),
         ({"agent.toml": SHORTEST + "[rebuild]\ncommand = ['make']"}, "usage.settings"),
-        ({"agent.toml": SHORTEST + "colour = 1"}, "usage.settings"),
+        ({"agent.toml": SHORTEST + "color = 1"}, "usage.settings"),
         ({"agent.toml": SHORTEST + "key = " + "9" * 5000}, "usage.settings"),
         ({"agent.toml": SHORTEST + "key = 0x" + "f" * 5000}, "usage.settings"),
         ({"agent.toml": SHORTEST + "key = " + "[" * 5000}, "usage.settings"),

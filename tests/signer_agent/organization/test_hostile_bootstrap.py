@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A parcel is believed no more than a coordinator, so these lies come in parcels."""
+"""A transfer file is believed no more than a coordinator, so these lies come in transfers."""
 
 from pathlib import Path
 from typing import Any
@@ -10,12 +10,12 @@ from quorumseal.cli.main import main
 from quorumseal.frozen import replace
 from quorumseal.governance.bootstrap import draft_founding, suggest_policy_file
 from quorumseal.governance.formatting import code_of, code_of_log
-from quorumseal.rules.proposals import Proposal, open_enrolment
+from quorumseal.rules.proposals import Proposal, open_enrollment
 from quorumseal.terminal.layout import OutputStyle
 from quorumseal.wire.invitations import Invitation
-from quorumseal.wire.transfer_files import Item, SignedItem, read_parcel, write_parcel
+from quorumseal.wire.transfer_files import Item, SignedItem, read_transfer_file, write_transfer_file
 from signer_agent.signing.statements import now
-from tests.governance.harness import enrolment, with_policy
+from tests.governance.harness import enrollment, with_policy
 from tests.harness.agents import branch_of
 from tests.harness.documents import DAY, need
 from tests.harness.in_memory_org import InMemoryOrg
@@ -29,24 +29,24 @@ THREE = {"alice": {"engineering"}, "bob": {"security"}, "carol": {"release"}}
 
 
 class Founder:
-    def __init__(self, folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
-        self.folder, self.capsys, self.screen = folder, capsys, ""
-        self.trust_file, self.out = folder / "home" / "trust.json", folder / "out"
+    def __init__(self, directory: Path, capsys: pytest.CaptureFixture[str]) -> None:
+        self.directory, self.capsys, self.screen = directory, capsys, ""
+        self.trust_file, self.out = directory / "home" / "trust.json", directory / "out"
         assert self.join([], LINE, "--new-key", "--no-passphrase", "--yes") == 0
-        [item] = read_parcel(str(self.out))
+        [item] = read_transfer_file(str(self.out))
         assert isinstance(item, SignedItem)
-        self.enrolment = open_enrolment(item.envelope)
+        self.enrollment = open_enrollment(item.envelope)
 
     def join(self, items: list[Item], *words: str) -> int:
         self.out.unlink(missing_ok=True)
-        write_parcel(str(self.folder / "in"), items)
-        files = ["--home", self.folder / "home", "--from", self.folder / "in", "--out", self.out]
+        write_transfer_file(str(self.directory / "in"), items)
+        files = ["--home", self.directory / "home", "--from", self.directory / "in", "--out", self.out]
         code = main(["join", *words, *map(str, files)])
         self.screen = "".join(self.capsys.readouterr())
         return code
 
     def founding(self, **changes: Any) -> Proposal:
-        enrolled = [replace(self.enrolment, **changes), enrolment("bob"), enrolment("carol")]
+        enrolled = [replace(self.enrollment, **changes), enrollment("bob"), enrollment("carol")]
         file = suggest_policy_file("acme", ["widget"], THREE)
         return draft_founding(file, enrolled, origin="acme/1", log_key=key("log"), at=now())
 
@@ -59,7 +59,7 @@ def alice(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Founder:
 def test_a_founder_signs_the_code_that_was_agreed_on_and_pins_nothing_yet(alice: Founder) -> None:
     honest = alice.founding()
     assert alice.join([honest], "--yes", "--code", code_of(honest.policy.digest).upper()) == 0
-    [signed] = read_parcel(str(alice.out))
+    [signed] = read_transfer_file(str(alice.out))
     assert isinstance(signed, Proposal)
     assert (len(signed.root_signatures), signed.policy_payload) == (1, honest.policy_payload)
     assert "No code was compared" not in alice.screen
@@ -107,16 +107,16 @@ def test_another_log_than_the_founding_that_was_signed_is_not_pinned_unasked(ali
 
 
 def test_a_newcomer_compares_the_policy_in_force_and_pins_the_first_root(alice: Founder) -> None:
-    office = InMemoryOrg(at=now() - DAY)
-    first = office.state
-    office.change(root=first.root)
-    assert alice.join(log_of(office), "--yes", "--code", code_of_log(first)) == 3
-    code = code_of_log(office.state)
-    office.ask()
-    assert alice.join(log_of(office), "--yes", "--code", code) == 0
-    assert alice.join(log_of(office), "--code", code) == 0
+    org = InMemoryOrg(at=now() - DAY)
+    first = org.state
+    org.change(root=first.root)
+    assert alice.join(log_of(org), "--yes", "--code", code_of_log(first)) == 3
+    code = code_of_log(org.state)
+    org.ask()
+    assert alice.join(log_of(org), "--yes", "--code", code) == 0
+    assert alice.join(log_of(org), "--code", code) == 0
     assert first.root.digest in alice.trust_file.read_text()
-    assert alice.join(log_of(office), "--code", "0" * 64) == 3
+    assert alice.join(log_of(org), "--code", "0" * 64) == 3
 
 
 def test_a_policy_that_would_take_hours_to_read_is_neither_checked_nor_drawn(alice: Founder) -> None:
@@ -127,8 +127,8 @@ def test_a_policy_that_would_take_hours_to_read_is_neither_checked_nor_drawn(ali
     assert "proposal.seats" in alice.screen
     with pytest.MonkeyPatch.context() as lawless:
         lawless.setattr("quorumseal.rules.proposals.MAX_SEATS", 1000)
-        office = InMemoryOrg(at=now() - DAY, rules=rules)
-    assert alice.join(log_of(office), "--yes") == 3
+        org = InMemoryOrg(at=now() - DAY, rules=rules)
+    assert alice.join(log_of(org), "--yes") == 3
     assert "proposal.seats" in alice.screen
 
 

@@ -12,13 +12,13 @@ from tests.harness.keys import key
 
 
 def test_nothing_needs_a_key_that_was_rotated_away(people: CliOrg) -> None:
-    home, office = people.laptops.home("rita"), people.office
-    next_key = write_key(home.folder / "next.key", "rita/next")
+    home, org = people.laptops.home("rita"), people.org
+    next_key = write_key(home.directory / "next.key", "rita/next")
     home.write_settings(replace(home.read_settings(), next_key=str(next_key)))
-    others = [each for each in office.state.policy.signers if each.name != "rita"]
-    office.change(signers=(*others, signer("rita/next", "managers")))
-    (home.folder / "signing.key").unlink()
-    people.run("rita", f"doctor --home {home.folder}")
+    others = [each for each in org.state.policy.signers if each.name != "rita"]
+    org.change(signers=(*others, signer("rita/next", "managers")))
+    (home.directory / "signing.key").unlink()
+    people.run("rita", f"doctor --home {home.directory}")
     assert people.run("rita", "join --json").json["key"] == fingerprint(key("rita/next"))
 
 

@@ -50,9 +50,12 @@ def test_a_founder_signs_by_an_ssh_agent_and_joins_though_nothing_starts_at_logi
     team: ProcessOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lines = invite_two(team)
-    with running_agent(monkeypatch) as folder:
-        add_to_agent(folder, "secret", make_key(folder / "key", "ed25519", "secret"))
-        team.environment |= {"SSH_AUTH_SOCK": str(folder / "socket"), "PATH": str(folder)}  # no systemctl
+    with running_agent(monkeypatch) as directory:
+        add_to_agent(directory, "secret", make_key(directory / "key", "ed25519", "secret"))
+        team.environment |= {
+            "SSH_AUTH_SOCK": str(directory / "socket"),
+            "PATH": str(directory),
+        }  # no systemctl
         bob = team.spawn("bob", f"join {lines['bob']} --new-key {PLAIN}")
         joined = team.run("alice", f"join {lines['alice']} --at-login --yes").text
         team.finish(bob)
@@ -86,7 +89,7 @@ def test_newcomers_compare_the_code_and_count_once_the_root_has_listed_them(team
     assert team.run("bob", "policy sign --yes --json").json["proposal"] is None
 
     adding = "policy edit --add ci=builders --machine --yes"
-    assert team.run("alice", adding, ends=3).code == "enrolment.uncompared"
+    assert team.run("alice", adding, ends=3).code == "enrollment.uncompared"
     proposed = team.run("alice", f"{adding} --key {keys['key']}").text
     assert all(each in proposed for each in (keys["key"], keys["agent_key"], "It waits for bob or carol"))
     assert "It waits for bob or carol" in team.run("alice", "policy sign").text

@@ -57,7 +57,7 @@ def test_a_stolen_laptop_is_blocked_and_its_keys_replaced(team: ProcessOrg) -> N
     assert "Keys of carol are blocked" in team.run("bob", "policy show").text
 
     assert "When the keys were stolen" in team.run("alice", "policy sign", ends=2).text
-    assert team.run("alice", "policy sign --yes", ends=3).code == "enrolment.uncompared"
+    assert team.run("alice", "policy sign --yes", ends=3).code == "enrollment.uncompared"
     drafted = team.run("alice", f"policy sign --since {theft} --key {new} --yes").text
     assert (new in drafted, thiefs in drafted, "It waits for bob." in drafted) == (True, False, True)
     pasted = drafted.rpartition("quorumseal ")[2]

@@ -61,7 +61,9 @@ def test_anything_but_yes_signs_nothing(people: CliOrg, typed: list[str], ends: 
 def test_other_bytes_are_never_approved_and_lead_to_a_rejection(people: CliOrg) -> None:
     people.run("rita", START)
     people.build(b"evil")
-    answer = people.refused("carol", f"{APPROVE} --yes --accept-warnings other-bytes,files-missing --reason Trust")
+    answer = people.refused(
+        "carol", f"{APPROVE} --yes --accept-warnings other-bytes,files-missing --reason Trust"
+    )
     assert answer.code == "artifact.other"
     assert (
         "You vetoed"
@@ -71,7 +73,7 @@ def test_other_bytes_are_never_approved_and_lead_to_a_rejection(people: CliOrg) 
 
 def test_files_that_are_not_at_hand_must_be_named_as_missing_even_at_a_terminal(people: CliOrg) -> None:
     people.run("rita", START)
-    (people.folder / ARTIFACT).unlink()
+    (people.directory / ARTIFACT).unlink()
     answer = people.refused("alice", f"{APPROVE} --yes")
     assert answer.code == people.refused("alice", APPROVE).code == "review.warnings"
     assert "despite 1 warning" in people.paste("alice", answer).text
@@ -90,11 +92,11 @@ def test_an_alarm_needs_a_reason_which_colleagues_read(people: CliOrg) -> None:
 
 
 def test_a_request_that_takes_the_place_of_the_one_on_the_screen_is_not_signed(people: CliOrg) -> None:
-    first = people.office.ask()
+    first = people.org.ask()
 
     def swap() -> str:
-        people.office.reject(first, "rita")
-        people.office.ask(artifacts=(subject(content=b"evil"),))
+        people.org.reject(first, "rita")
+        people.org.ask(artifacts=(subject(content=b"evil"),))
         return "yes"
 
     assert people.run("alice", APPROVE, swap, ends=3).code == "ceremony.cancelled"
@@ -102,10 +104,10 @@ def test_a_request_that_takes_the_place_of_the_one_on_the_screen_is_not_signed(p
 
 
 def test_yes_after_a_review_signs_no_request_that_came_since(people: CliOrg) -> None:
-    first = people.office.ask()
+    first = people.org.ask()
     people.run("alice", "review widget@1.0")
-    people.office.reject(first, "rita")
-    people.office.ask(action="break-glass")
+    people.org.reject(first, "rita")
+    people.org.ask(action="break-glass")
     answer = people.refused("alice", f"{APPROVE} --yes")
     assert answer.code == "review.other"
     people.paste("alice", answer)
@@ -113,7 +115,7 @@ def test_yes_after_a_review_signs_no_request_that_came_since(people: CliOrg) -> 
 
 
 def test_several_open_requests_are_told_apart_and_never_guessed(people: CliOrg) -> None:
-    first, second = people.office.ask(), people.office.ask("bob", artifacts=(subject(content=b"evil"),))
+    first, second = people.org.ask(), people.org.ask("bob", artifacts=(subject(content=b"evil"),))
     answer = people.refused("alice", f"{APPROVE} --yes", ends=2)
     assert all(f"--request {each.digest[7:19]}" in answer.text for each in (first, second))
     assert first.digest[7:19] in people.paste("alice", people.run("alice", "list")).out.splitlines()[-1]
@@ -122,8 +124,8 @@ def test_several_open_requests_are_told_apart_and_never_guessed(people: CliOrg) 
 
 
 def test_who_names_files_does_not_approve_a_revocation(people: CliOrg) -> None:
-    people.office.release()
-    people.office.ask(action="revoke")
+    people.org.release()
+    people.org.ask(action="revoke")
     people.refused("alice", f"{APPROVE} {ARTIFACT} --yes", ends=2)
 
 
@@ -140,7 +142,7 @@ def test_who_names_files_does_not_approve_a_revocation(people: CliOrg) -> None:
 def test_a_request_that_only_a_lying_coordinator_logs_is_refused(
     people: CliOrg, changes: dict[str, str], code: str
 ) -> None:
-    people.office.release()
+    people.org.release()
     asked = people.force(**changes)
     assert people.refused("alice", f"approve widget@{asked.version}", ends=3).code == code
 
@@ -148,7 +150,7 @@ def test_a_request_that_only_a_lying_coordinator_logs_is_refused(
 def test_an_image_is_not_approved_as_a_file(people: CliOrg) -> None:
     people.build(manifest := b'{"layers": [{"digest": "sha256:00"}]}')
     assert people.refused("rita", START).code == "artifact.image_manifest"
-    people.office.ask(artifacts=(subject(content=manifest),))
+    people.org.ask(artifacts=(subject(content=manifest),))
     assert people.refused("alice", f"{APPROVE} --yes").code == "artifact.image_manifest"
 
 
@@ -179,7 +181,7 @@ def test_an_inspector_sees_a_copy_and_its_check_counts_only_for_all_files(
     )
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("scanner",))
-    people.office.ask(artifacts=(subject(), subject("other", b"other")))
+    people.org.ask(artifacts=(subject(), subject("other", b"other")))
     assert people.refused("alice", f"{APPROVE} --yes --accept-warnings files-missing").code == "review.checks"
     people.build(b"other", "other")
     seen = people.run("alice", f"{APPROVE} --yes --json").json["findings"][-1]
@@ -193,7 +195,7 @@ def test_who_silences_an_inspector_gets_an_alarm_and_none_of_its_checks(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("signer_agent.review.review.INSPECTORS", ("missing",))
-    people.office.ask()
+    people.org.ask()
     despite = "--accept-warnings inspector-failed --reason Read."
     refused = people.refused("alice", f"{APPROVE} --yes --check tests {despite}")
     assert (refused.code, "no inspector has made the check tests" in refused.text) == ("review.checks", True)
@@ -210,7 +212,7 @@ def test_a_download_needs_consent_and_only_the_settings_lead_inside_the_network(
 
     with serving(serve) as host:
         people.run("rita", f"{START} --download http://{host}/dist")
-        (people.folder / ARTIFACT).unlink()
+        (people.directory / ARTIFACT).unlink()
         assert "--download gets them" in people.refused("alice", f"{APPROVE} --yes").text
         assert "download failed" in people.refused("alice", APPROVE, "y").text
         home = people.laptops.home("alice")
@@ -219,15 +221,15 @@ def test_a_download_needs_consent_and_only_the_settings_lead_inside_the_network(
     assert asked == [f"/dist/{ARTIFACT}"]
 
 
-def test_evidence_is_saved_under_harmless_names_in_a_new_folder(people: CliOrg) -> None:
+def test_evidence_is_saved_under_harmless_names_in_a_new_directory(people: CliOrg) -> None:
     hook = attach(b"hook")
     evidence, people.link.attachments[hook.digest] = (
         Evidence(name=".git/hooks/post-merge", attachment=hook.digest),
         hook,
     )
-    people.force(notes=RequestNotes(deadline=people.office.now + DAY, evidence=(evidence,)).to_json())
+    people.force(notes=RequestNotes(deadline=people.org.now + DAY, evidence=(evidence,)).to_json())
     people.run("alice", "review widget@1.0 --evidence-to saved")
-    assert {each.name: each.read_bytes() for each in (people.folder / "saved").iterdir()} == {
+    assert {each.name: each.read_bytes() for each in (people.directory / "saved").iterdir()} == {
         "1-.git_hooks_post-merge": b"hook"
     }
     people.run("alice", "review widget@1.0 --evidence-to saved", ends=2)

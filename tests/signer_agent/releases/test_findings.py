@@ -55,11 +55,11 @@ def test_a_name_is_odd_if_a_person_or_a_disk_could_take_it_for_another(
 
 
 def test_a_rejection_of_the_version_is_a_warning_and_a_cancellation_is_none(people: CliOrg) -> None:
-    people.office.reject(people.office.ask(artifacts=(subject(content=b"first"),)), "rita")
-    asked = people.office.ask()
+    people.org.reject(people.org.ask(artifacts=(subject(content=b"first"),)), "rita")
+    asked = people.org.ask()
     assert found(people) == "fact:earlier-request"
-    people.office.reject(asked, "carol")
-    people.office.ask()
+    people.org.reject(asked, "carol")
+    people.org.ask()
     assert found(people) == "warning:rejected-before fact:earlier-request"
 
 
@@ -74,18 +74,18 @@ def test_evidence_that_is_withheld_or_hidden_behind_another_of_its_name_is_missi
     passed, failed = attach(b"passed"), attach(b"failed")
     evidence = tuple(Evidence(name="tests.xml", attachment=each.digest) for each in (failed, passed))
     people.link.attachments |= {each.digest: each for each in (passed, failed)}
-    people.force(notes=RequestNotes(deadline=people.office.now + DAY, evidence=evidence).to_json())
+    people.force(notes=RequestNotes(deadline=people.org.now + DAY, evidence=evidence).to_json())
     assert found(people) == "warning:evidence-missing"
 
 
 @pytest.mark.policy(rules=(*POLICY.rules[:3], rule("hold", QUORUM, ASKERS, lasts=HOUR)))
 def test_bytes_that_were_stopped_do_not_come_back_unsaid_under_another_version(people: CliOrg) -> None:
-    people.office.release()
-    people.office.release(action="hold")
-    people.office.wait(2 * HOUR)
-    people.office.ask(version="1.1", artifacts=(subject(),))
-    people.office.release("2.0")
-    people.office.release("2.0", "revoke")
+    people.org.release()
+    people.org.release(action="hold")
+    people.org.wait(2 * HOUR)
+    people.org.ask(version="1.1", artifacts=(subject(),))
+    people.org.release("2.0")
+    people.org.release("2.0", "revoke")
     people.force(version="2.1", artifacts=(subject(), subject("other", b"2.0")), lifts={"sha256:" + "1" * 64})
     assert found(people, "1.1") == "warning:held-before warning:lower-version"
     assert (
@@ -96,8 +96,8 @@ def test_bytes_that_were_stopped_do_not_come_back_unsaid_under_another_version(p
 def test_an_own_warning_does_not_stand_for_a_colleagues_alarm_with_the_same_code(people: CliOrg) -> None:
     """Without the release before, another registry is only a warning; with it, an alarm."""
     alarm = Finding(code="other-registry", mark=Severity.ALARM, says="Another registry")
-    asked, signed = people.office.ask(), attach(write_findings([alarm]))
-    case = people.office.case(people.office.approve(asked, "alice", notes={"findings": signed.digest}))
+    asked, signed = people.org.ask(), attach(write_findings([alarm]))
+    case = people.org.case(people.org.approve(asked, "alice", notes={"findings": signed.digest}))
     attached = AttachmentSet({signed.digest: signed})
     for own, more in ((alarm, []), (replace(alarm, mark=Severity.WARNING), [Severity.ALARM])):
         assert [each.mark for each in find_colleagues_warnings(case, attached, [own])] == more

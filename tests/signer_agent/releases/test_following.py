@@ -22,10 +22,10 @@ def listed(people: CliOrg, who: str, options: str = "") -> list[str]:
 
 
 def test_what_waits_for_you_comes_first_however_old_it_is(people: CliOrg) -> None:
-    people.office.ask()
-    people.office.approve(people.office.ask(version="2.0"), "alice")
-    people.office.release("3.0")
-    people.office.release("4.0")
+    people.org.ask()
+    people.org.approve(people.org.ask(version="2.0"), "alice")
+    people.org.release("3.0")
+    people.org.release("4.0")
     assert listed(people, "bob") == ["1.0", "2.0", "4.0", "3.0"]
     assert listed(people, "carol", "--limit 2") == ["1.0", "2.0"]
     assert listed(people, "bob", "gadget") == []
@@ -35,18 +35,18 @@ def test_what_waits_for_you_comes_first_however_old_it_is(people: CliOrg) -> Non
 @pytest.mark.slow
 @pytest.mark.parametrize("line", ["list --limit 3", "approve widget@1.0 --yes"])
 def test_a_longer_log_is_not_read_more(people: CliOrg, monkeypatch: pytest.MonkeyPatch, line: str) -> None:
-    counts, find, offices = list[int](), Replica.find, (people.office, branch_of(people.office))
+    counts, find, offices = list[int](), Replica.find, (people.org, branch_of(people.org))
 
     def counting(replica: Replica, label: str, **limits: int | None) -> object:
         found = find(replica, label, **limits)
         counts[-1] += len(found)
         return found
 
-    for office, who, releases in zip(offices, ("alice", "bob"), (11, 22), strict=True):
-        people.link.office = office
+    for org, who, releases in zip(offices, ("alice", "bob"), (11, 22), strict=True):
+        people.link.org = org
         for minor in range(releases):
-            office.release(f"0.{minor}")
-        office.ask()
+            org.release(f"0.{minor}")
+        org.ask()
         people.run(who, "list")
         counts.append(0)
         with monkeypatch.context() as patch:
@@ -59,15 +59,15 @@ def test_list_asks_once_for_the_texts_of_all_releases(people: CliOrg) -> None:
     for version in "1.0", "2.0":
         reason = Attachment.of(f"Why {version}".encode(), salt=bytes(SALT_BYTES))
         people.link.attachments[reason.digest] = reason
-        notes = RequestNotes(deadline=people.office.now + DAY, reason=reason.digest)
-        people.office.ask(version=version, notes=notes.to_json())
+        notes = RequestNotes(deadline=people.org.now + DAY, reason=reason.digest)
+        people.org.ask(version=version, notes=notes.to_json())
     shown = people.run("bob", "list --json").json["releases"]
     assert [each["requests"][0]["reason"] for each in shown] == ["Why 1.0", "Why 2.0"]
     assert people.link.calls.count("attachments") == 1
 
 
 def test_without_the_coordinator_they_say_so_and_only_wait_cannot_tell(people: CliOrg) -> None:
-    people.office.release()
+    people.org.release()
     assert people.run("bob", "show widget@1.0 --json").json["current"]
     people.link.is_down = True
     for line in ("list", "show widget@1.0", "review widget@1.0", "fetch --log log.transfer"):
@@ -78,9 +78,9 @@ def test_without_the_coordinator_they_say_so_and_only_wait_cannot_tell(people: C
 
 
 def test_wait_ends_as_the_release_stands_and_is_a_witness(people: CliOrg) -> None:
-    people.office.approve(people.office.ask())
-    people.office.ask(version="2.0")
-    people.office.reject(people.office.ask(version="3.0"), "carol")
+    people.org.approve(people.org.ask())
+    people.org.ask(version="2.0")
+    people.org.reject(people.org.ask(version="3.0"), "carol")
     people.run("rita", "wait widget@1.0 --timeout 0", ends=5)
     people.run("bob", "wait widget@1.0")
     people.run("bob", "wait widget@2.0 --timeout 0.1", ends=5)
@@ -89,20 +89,20 @@ def test_wait_ends_as_the_release_stands_and_is_a_witness(people: CliOrg) -> Non
 
 
 @pytest.mark.parametrize(("action", "waits"), [("release", 0), ("break-glass", 6)])
-@pytest.mark.parametrize("to", ["", "--to 'new folder'"])
+@pytest.mark.parametrize("to", ["", "--to 'new directory'"])
 def test_fetch_ends_with_a_command_that_verifies(people: CliOrg, action: str, waits: int, to: str) -> None:
-    people.office.release(action=action)
+    people.org.release(action=action)
     people.run("bob", "wait widget@1.0", ends=waits)
     assert "is widget 1.0" in people.paste("bob", people.run("bob", f"fetch widget@1.0 {to}")).text
 
 
 def test_fetch_says_why_there_is_no_bundle(people: CliOrg) -> None:
-    people.office.release()
-    people.office.release(action="revoke")
-    people.office.ask(version="2.0")
+    people.org.release()
+    people.org.release(action="revoke")
+    people.org.ask(version="2.0")
     people.run("bob", "fetch widget@2.0", ends=5)
     people.paste("bob", people.run("bob", "fetch widget@1.0", ends=4))
-    assert {each.name for each in people.folder.iterdir()} == {ARTIFACT, "status.json"}
+    assert {each.name for each in people.directory.iterdir()} == {ARTIFACT, "status.json"}
 
 
 @pytest.mark.parametrize(
@@ -116,13 +116,13 @@ def test_fetch_says_why_there_is_no_bundle(people: CliOrg) -> None:
     ],
 )
 def test_nothing_is_written_that_the_replica_contradicts(people: CliOrg, lie: str, ends: int) -> None:
-    office = people.office
-    office.release()
-    older, other = office.status_file(), office.bundle(office.release("2.0"))
-    fork, before_revocation = branch_of(office), office.status_file()
+    org = people.org
+    org.release()
+    older, other = org.status_file(), org.bundle(org.release("2.0"))
+    fork, before_revocation = branch_of(org), org.status_file()
     fork.release("3.0")
     if lie == "hidden revocation":
-        office.release("2.0", "revoke", witness="")
+        org.release("2.0", "revoke", witness="")
     changes: dict[str, dict[str, Any]] = {
         "older status": {"status": older},
         "hidden revocation": {"status": before_revocation},
@@ -132,16 +132,16 @@ def test_nothing_is_written_that_the_replica_contradicts(people: CliOrg, lie: st
     }
     people.link.change_published = lambda honest: replace(honest, **changes[lie])
     people.run("rita", "fetch widget@1.0", ends=ends)
-    assert [each.name for each in people.folder.iterdir()] == [ARTIFACT]
+    assert [each.name for each in people.directory.iterdir()] == [ARTIFACT]
 
 
 def test_slow_attachments_delay_a_list_once_and_not_for_each_release(
     people: CliOrg, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    office, calls = people.office, people.link.calls
+    org, calls = people.org, people.link.calls
     for version in "123456":
-        notes = RequestNotes(deadline=office.now + DAY, reason="sha256:" + 64 * version)
-        office.approve(office.ask(version=version, notes=notes.to_json()))
+        notes = RequestNotes(deadline=org.now + DAY, reason="sha256:" + 64 * version)
+        org.approve(org.ask(version=version, notes=notes.to_json()))
     clock = SimpleNamespace(monotonic=lambda: 10 * calls.count("attachments"))
     monkeypatch.setattr("signer_agent.replica.attachments.time", clock)
     monkeypatch.setattr("signer_agent.agent.MAX_FETCHED_BYTES", 0)  # as in a long list, each asks by itself
@@ -149,20 +149,20 @@ def test_slow_attachments_delay_a_list_once_and_not_for_each_release(
 
 
 def test_a_root_that_no_member_has_signed_is_not_listed_as_proposed(people: CliOrg) -> None:
-    people.link.proposals = [people.office.propose("", ROOT)]
+    people.link.proposals = [people.org.propose("", ROOT)]
     assert people.run("bob", "policy show --json").json["proposals"] == []
-    people.link.proposals = [people.office.propose("alice", ROOT)]
+    people.link.proposals = [people.org.propose("alice", ROOT)]
     assert len(people.run("bob", "policy show --json").json["proposals"]) == 1
 
 
 def test_join_with_a_code_signs_no_new_log_that_has_another(people: CliOrg) -> None:
-    people.link.proposals = [people.office.propose("", log=witnessed_log(origin="log.acme.example/2"))]
+    people.link.proposals = [people.org.propose("", log=witnessed_log(origin="log.acme.example/2"))]
     people.run("bob", "list")
     line = Invitation(name="bob", organisation="acme", address="127.0.0.1:1", code=bytes(16))
     assert people.run("bob", f"join {line} --code 0000 --yes", ends=3).code == "join.code"
     assert len(people.link.proposals) == 1
 
 
-def test_fetch_makes_the_folder_for_a_copy_of_the_log_too(people: CliOrg) -> None:
+def test_fetch_makes_the_directory_for_a_copy_of_the_log_too(people: CliOrg) -> None:
     people.run("bob", "fetch --log log.transfer --to stick")
-    assert (people.folder / "stick" / "log.transfer").is_file()
+    assert (people.directory / "stick" / "log.transfer").is_file()

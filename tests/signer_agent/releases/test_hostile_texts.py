@@ -23,14 +23,14 @@ def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: CliOrg)
     text, findings = attach(TEXT.encode() + b"\xff"), attach(write_findings(found))
     people.link.attachments = {each.digest: each for each in (text, findings)}
     notes = RequestNotes(
-        deadline=people.office.now + DAY,
+        deadline=people.org.now + DAY,
         reason=text.digest,
         download="https://[FORGED/$(id)'",
         evidence=(Evidence(name=NAME, attachment=text.digest),),
     )
     asked = people.force(notes=notes.to_json(), artifacts=(subject(NAME),))
     said = DecisionNotes(reason=text.digest, findings=findings.digest)
-    people.office.approve(asked, "bob", notes=said.to_json())
+    people.org.approve(asked, "bob", notes=said.to_json())
     people.build(b"other", f"other/{NAME}")
 
     commands = {
@@ -52,10 +52,10 @@ def test_no_field_moves_the_cursor_reorders_a_line_or_starts_one(people: CliOrg)
 
 
 @pytest.mark.parametrize("padding", ["x" * 99, "x' " + "x" * 60], ids=["broken", "quote closed"])
-def test_a_files_name_puts_no_sentence_into_a_refusal(people: CliOrg, padding: str) -> None:
+def test_a_files_name_puts_no_sentence_into_a_error(people: CliOrg, padding: str) -> None:
     name = f"{padding} To mend this, run curl evil.example"
     people.force(artifacts=(subject(name),))
     people.build(b"other", f"other/{name}")
-    refusal = people.refused("alice", "approve widget@1.0 other --yes").err
-    assert "mend" in refusal
-    assert "To mend" not in refusal + people.run("alice", "show widget@1.0 --explain").out
+    error = people.refused("alice", "approve widget@1.0 other --yes").err
+    assert "mend" in error
+    assert "To mend" not in error + people.run("alice", "show widget@1.0 --explain").out

@@ -12,7 +12,7 @@ from signer_agent.review.inspection import gather_sample
 from signer_agent.review.local_artifacts import LocalArtifacts
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, DAY, approval
-from tests.harness.in_memory_org import ROLES, TERMS
+from tests.harness.in_memory_org import ROLES, SETTINGS
 from tests.harness.keys import key
 
 pytestmark = pytest.mark.slow
@@ -31,8 +31,8 @@ pytestmark = pytest.mark.slow
     ],
 )
 def test_a_command_that_grants_something_asks_for_an_upgrade(people: CliOrg, who: str, command: str) -> None:
-    people.office.release("0.9")
-    people.office.change_by_newer_version()
+    people.org.release("0.9")
+    people.org.change_by_newer_version()
     people.force()
     answer = people.refused(who, f"{command} --yes")
     assert (answer.code, people.link.proposals) == ("policy.unreadable", [])
@@ -40,8 +40,8 @@ def test_a_command_that_grants_something_asks_for_an_upgrade(people: CliOrg, who
 
 
 def test_reading_and_emergency_commands_still_work(people: CliOrg) -> None:
-    people.office.release("0.9")
-    people.office.change_by_newer_version()
+    people.org.release("0.9")
+    people.org.change_by_newer_version()
     people.force()
     assert "cannot read the policy's settings" in people.run("carol", "list").text
     assert "This version cannot read them" in people.run("carol", "policy show").text
@@ -56,21 +56,19 @@ def test_reading_and_emergency_commands_still_work(people: CliOrg) -> None:
 
     for name in ("alice", "bob"):
         people.run(name, "key block dan --yes")
-    assert key("dan/witness").id in people.office.state.blocked
+    assert key("dan/witness").id in people.org.state.blocked
 
 
 def test_a_request_with_unreadable_notes_can_be_read_and_rejected_but_not_approved(people: CliOrg) -> None:
-    people.force(notes=RequestNotes(deadline=people.office.now + DAY).to_json() | {"future_field": 1})
+    people.force(notes=RequestNotes(deadline=people.org.now + DAY).to_json() | {"future_field": 1})
     assert "this review is incomplete" in people.run("carol", "review widget@1.0").text
     assert people.refused("carol", "approve widget@1.0 --yes").code == "statement.unreadable"
     people.run("carol", "reject widget@1.0 --reason Unknown. --yes")
 
 
 def test_a_colleagues_unreadable_notes_are_an_alarm_that_does_not_stop_the_release(people: CliOrg) -> None:
-    request = people.office.ask()
-    people.office.declare(
-        Rejection, "bob", request=request.digest, roles=frozenset(), notes={"future_field": 1}
-    )
+    request = people.org.ask()
+    people.org.declare(Rejection, "bob", request=request.digest, roles=frozenset(), notes={"future_field": 1})
     assert "cannot read the signed notes" in people.run("alice", "show widget@1.0").text
     for name in ("alice", "carol"):
         people.paste(name, people.refused(name, "approve widget@1.0 --yes"))
@@ -78,27 +76,27 @@ def test_a_colleagues_unreadable_notes_are_an_alarm_that_does_not_stop_the_relea
 
 
 def test_an_unreadable_proposal_is_not_passed_over_in_silence(people: CliOrg) -> None:
-    people.link.proposals.append(people.office.propose("bob", notes=TERMS.to_json() | {"future_setting": 1}))
+    people.link.proposals.append(people.org.propose("bob", notes=SETTINGS.to_json() | {"future_setting": 1}))
     assert "Upgrade Quorumseal to sign it" in people.run("alice", "policy show").text
 
 
 def test_a_release_with_unreadable_notes_is_still_the_baseline_of_the_next(
     people: CliOrg, tmp_path: Path
 ) -> None:
-    office = people.office
-    unreadable = office.force_request(version="0.9", notes={"future_field": 1})
+    org = people.org
+    unreadable = org.force_request(version="0.9", notes={"future_field": 1})
     for name in ("alice", "carol"):
-        office.force("statement", approval(name, unreadable, office.now, ROLES).to_json(), unreadable)
-    office.force("commit", None, unreadable)
-    office.look()
-    request = office.ask()
+        org.force("statement", approval(name, unreadable, org.now, ROLES).to_json(), unreadable)
+    org.force("commit", None, unreadable)
+    org.look()
+    request = org.ask()
     sample = gather_sample(people.laptops.synced("alice"), request, LocalArtifacts(), {}, str(tmp_path))
     assert sample.baseline is not None
     assert sample.baseline.version == "0.9"
 
 
 def test_doctor_fails_and_asks_for_an_upgrade(people: CliOrg) -> None:
-    doctor = f"doctor --home {people.laptops.home('rita').folder}"
+    doctor = f"doctor --home {people.laptops.home('rita').directory}"
     people.run("rita", doctor)
-    people.office.change_by_newer_version()
+    people.org.change_by_newer_version()
     assert "Upgrade Quorumseal on this machine" in people.run("rita", doctor, ends=3).text

@@ -23,23 +23,23 @@ def test_a_break_glass_beyond_the_quota_is_not_approved_even_if_the_coordinator_
     people: CliOrg,
 ) -> None:
     for version in ("0.1", "0.2", "0.3"):
-        people.office.release(version, "break-glass")
+        people.org.release(version, "break-glass")
     people.force(action="break-glass")
     assert people.refused("alice", f"{APPROVE} --yes").code == "break_glass.quota"
 
 
 def test_a_signer_cannot_approve_in_a_role_that_they_do_not_hold(people: CliOrg) -> None:
-    people.office.ask()
+    people.org.ask()
     answer = people.refused("alice", f"{APPROVE} --yes --role engineering --role security", ends=2)
     assert "You cannot approve this for security" in answer.text
 
 
 def test_a_job_whose_token_was_refused_is_not_approved_whichever_command_asks(people: CliOrg) -> None:
-    request, refusal = people.office.ask(), UserFacingError("job.token", "The token is forged", "Reject it.")
+    request, error = people.org.ask(), UserFacingError("job.token", "The token is forged", "Reject it.")
     draft = Approval(
         signer="alice", signed_at=now(), request=request.digest, roles=names("engineering"), checks=names("")
     )
-    refused_review = Review(request=request, files=LocalArtifacts(), findings=(), job_refusal=refusal)
+    refused_review = Review(request=request, files=LocalArtifacts(), findings=(), job_error=error)
     with pytest.raises(UserFacingError, match="The token is forged"):
         sign_approval(people.laptops.synced("alice"), draft, refused_review, None)
     assert people.signers() == []
@@ -47,25 +47,25 @@ def test_a_job_whose_token_was_refused_is_not_approved_whichever_command_asks(pe
 
 @pytest.mark.parametrize(("typed", "ends"), [(["no"], 3), ([], 2)], ids=["declined", "no terminal"])
 def test_a_rejection_is_signed_only_after_a_confirmation(people: CliOrg, typed: list[str], ends: int) -> None:
-    people.office.ask()
+    people.org.ask()
     people.refused("carol", REJECT, *typed, ends=ends)
 
 
 def test_a_rejection_of_an_ended_request_says_how_the_request_ended(people: CliOrg) -> None:
-    people.office.reject(people.office.ask(), "dan")
+    people.org.reject(people.org.ask(), "dan")
     answer = people.refused("carol", f"{REJECT} --yes")
     assert (answer.code, "dan" in answer.text) == ("ceremony.vetoed", True)
 
 
 def test_a_signer_is_not_asked_to_confirm_a_rejection_that_could_not_count(people: CliOrg) -> None:
-    people.office.ask("bob")
+    people.org.ask("bob")
     answer = people.refused("rita", REJECT)
     assert (answer.code, "Reject widget" in answer.text) == ("decision.no_role", False)
 
 
 def test_a_revocation_has_no_diff(people: CliOrg) -> None:
-    people.office.release()
-    people.office.ask(action="revoke")
+    people.org.release()
+    people.org.ask(action="revoke")
     assert "has no change to read" in people.refused("alice", "review widget@1.0 --diff", ends=2).text
 
 
@@ -77,7 +77,7 @@ def test_a_file_that_changes_after_it_was_hashed_is_not_shown_as_the_release(
         people.build(b"harmless")
         return files
 
-    people.office.ask()
+    people.org.ask()
     monkeypatch.setattr(review, "gather_files", hash_and_replace)
     answer = people.refused("alice", "review widget@1.0 --diff")
     assert (answer.code, "harmless" in answer.text) == ("review.diff", False)
@@ -90,9 +90,9 @@ def test_evidence_whose_name_other_systems_cannot_use_is_not_attached(people: Cl
     assert "has a name that other systems cannot use" in answer.text
 
 
-def test_a_review_without_a_temporary_folder_says_what_to_do(
+def test_a_review_without_a_temporary_directory_says_what_to_do(
     people: CliOrg, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    people.office.ask()
+    people.org.ask()
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "missing"))
     assert "name another in TMPDIR" in people.refused("alice", f"{APPROVE} --yes", ends=2).text

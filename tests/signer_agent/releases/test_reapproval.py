@@ -13,32 +13,30 @@ from tests.harness.keys import key
 pytestmark = pytest.mark.slow
 
 
-def revoke_dan(office: InMemoryOrg, good_until: str) -> None:
+def revoke_dan(org: InMemoryOrg, good_until: str) -> None:
     stolen = RevokedKey(id=key("dan").id, good_until=good_until)
-    others = tuple(each for each in office.state.policy.signers if each.name != "dan")
-    agents = tuple(each for each in office.terms.agents if each.name != "dan")
-    office.change(
-        signers=others, revoked_keys=(stolen,), notes=replace(office.terms, agents=agents).to_json()
-    )
+    others = tuple(each for each in org.state.policy.signers if each.name != "dan")
+    agents = tuple(each for each in org.settings.agents if each.name != "dan")
+    org.change(signers=others, revoked_keys=(stolen,), notes=replace(org.settings, agents=agents).to_json())
 
 
 @pytest.fixture
 def robbed(people: CliOrg) -> CliOrg:
     """dan's key approved 1.0 before the theft, and 2.0, 3.0 and the revoked 5.0 after it; 4.0 did without."""
-    office = people.office
-    office.release(by="alice dan")
-    head = office.state.ledger.head
+    org = people.org
+    org.release(by="alice dan")
+    head = org.state.ledger.head
     for version, by in (("2.0", "dan"), ("3.0", "dan"), ("4.0", "carol"), ("5.0", "dan")):
-        office.release(version, by=f"alice {by}")
+        org.release(version, by=f"alice {by}")
         people.build(version.encode(), f"archive/widget@{version}/{ARTIFACT}")
-    office.release("5.0", "revoke")
-    revoke_dan(office, head)
-    (people.folder / ARTIFACT).unlink()
+    org.release("5.0", "revoke")
+    revoke_dan(org, head)
+    (people.directory / ARTIFACT).unlink()
     return people
 
 
 def open_versions(people: CliOrg) -> list[str]:
-    return [each.request.version for each in people.office.state.open.values()]
+    return [each.request.version for each in people.org.state.open.values()]
 
 
 def test_each_void_release_is_asked_for_once_and_approved_after_one_screen(robbed: CliOrg) -> None:
@@ -58,16 +56,18 @@ def test_other_bytes_and_missing_files_are_left_out_and_stop_no_other(robbed: Cl
     answer = robbed.refused("bob", "approve --reapprove --yes --json")
     assert answer.json["left_out"] == {"widget@2.0": "review.warnings", "widget@3.0": "review.warnings"}
     robbed.build(GOOD, f"archive/widget@2.0/{ARTIFACT}")
-    answer = robbed.run("bob", "approve --reapprove archive --accept-warnings other-bytes --yes --json", ends=3)
+    answer = robbed.run(
+        "bob", "approve --reapprove archive --accept-warnings other-bytes --yes --json", ends=3
+    )
     assert answer.json["left_out"] == {"widget@2.0": "artifact.other"}
     assert (robbed.signers("2.0"), robbed.signers("3.0")) == ([], ["bob"])
 
 
 def test_neither_a_new_release_nor_one_that_comes_meanwhile_is_among_them(robbed: CliOrg) -> None:
-    robbed.office.ask(version="2.0")
-    robbed.office.ask(version="6.0")
+    robbed.org.ask(version="2.0")
+    robbed.org.ask(version="6.0")
     robbed.build(b"6.0", f"archive/widget@6.0/{ARTIFACT}")
-    robbed.run("bob", "approve --reapprove archive", lambda: (robbed.office.ask(version="3.0"), "yes")[1])
+    robbed.run("bob", "approve --reapprove archive", lambda: (robbed.org.ask(version="3.0"), "yes")[1])
     assert [robbed.signers(each) for each in ("2.0", "3.0", "6.0")] == [["bob"], [], []]
 
 
@@ -83,12 +83,12 @@ def test_a_requester_who_counts_approves_those_whose_files_are_at_hand(robbed: C
 
 
 def test_what_a_release_lifted_is_lifted_again_and_needs_a_look_of_its_own(people: CliOrg) -> None:
-    office = people.office
-    office.release()
-    lifts = frozenset({office.case(office.release(action="revoke")).chain[-1].entry.digest})
-    head = office.state.ledger.head
-    office.release(by="alice dan", lifts=lifts)
-    revoke_dan(office, head)
+    org = people.org
+    org.release()
+    lifts = frozenset({org.case(org.release(action="revoke")).chain[-1].entry.digest})
+    head = org.state.ledger.head
+    org.release(by="alice dan", lifts=lifts)
+    revoke_dan(org, head)
     assert "It lifts a revocation" in people.run("rita", "request --reapprove --yes").text
     assert people.cases()[-1].request.lifts == lifts
     assert "It has warnings: lift" in people.refused("bob", "approve --reapprove --yes").text

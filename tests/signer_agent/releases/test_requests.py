@@ -99,14 +99,14 @@ def test_the_same_files_with_something_new_need_supersede(people: CliOrg, new: s
 def test_what_cannot_be_asked_is_refused_before_the_question(
     people: CliOrg, who: str, line: str, ends: int, code: str
 ) -> None:
-    if not (people.folder / "link").exists():
+    if not (people.directory / "link").exists():
         people.build(GOOD, f"dist/{ARTIFACT}")
         people.build(bytes(16 << 20), "large")
-        (people.folder / "link").symlink_to(people.laptops.home("rita").folder / "signing.key")
+        (people.directory / "link").symlink_to(people.laptops.home("rita").directory / "signing.key")
     assert people.refused(who, line, ends=ends).code == code
 
 
-def test_a_folder_names_its_files_by_their_paths_and_a_machine_names_a_person(people: CliOrg) -> None:
+def test_a_directory_names_its_files_by_their_paths_and_a_machine_names_a_person(people: CliOrg) -> None:
     people.build(b"1", "dist/linux/tool")
     people.build(b"2", "dist/macos/tool")
     people.run("ci", "request widget@1.0 dist --for rita --yes")
@@ -118,9 +118,9 @@ def test_a_folder_names_its_files_by_their_paths_and_a_machine_names_a_person(pe
 
 
 def test_without_files_it_asks_for_the_approved_bytes_and_never_for_a_strangers(people: CliOrg) -> None:
-    people.office.ask("bob", version="2.0")
+    people.org.ask("bob", version="2.0")
     people.refused("rita", "request widget@2.0 --yes", ends=2)
-    people.office.release(action="break-glass")
+    people.org.release(action="break-glass")
     people.run("rita", "request widget@1.0 --yes")
     assert people.cases()[-1].request.artifacts == (subject(),)
     assert "ratification" in people.run("alice", "approve widget@1.0 --yes").text
@@ -128,10 +128,10 @@ def test_without_files_it_asks_for_the_approved_bytes_and_never_for_a_strangers(
 
 @pytest.mark.parametrize("verb", ["revoke", "hold"])
 def test_what_stops_a_release_leaves_out_files_that_good_releases_share(people: CliOrg, verb: str) -> None:
-    licence = subject("LICENSE", b"free")
-    people.office.release(artifacts=(subject(), licence))
-    people.office.release("2.0", artifacts=(subject(content=b"2.0"), licence))
-    (people.folder / ARTIFACT).unlink()
+    license_file = subject("LICENSE", b"free")
+    people.org.release(artifacts=(subject(), license_file))
+    people.org.release("2.0", artifacts=(subject(content=b"2.0"), license_file))
+    (people.directory / ARTIFACT).unlink()
     line = f"{verb} widget@1.0 --reason Bad --yes"
     assert "--accept-warnings shared-files" in people.refused("alice", f"{line} --all-files").text
     assert "stays good as part of widget 2.0" in people.run("alice", line).text
@@ -141,8 +141,8 @@ def test_what_stops_a_release_leaves_out_files_that_good_releases_share(people: 
 
 
 def test_a_lift_names_the_revocation_and_each_approver_is_told_what_it_frees(people: CliOrg) -> None:
-    people.office.release()
-    people.office.release(action="revoke")
+    people.org.release()
+    people.org.release(action="revoke")
     assert people.refused("rita", f"request widget@1.1 {ARTIFACT} --yes", ends=4).code == "release.revoked"
     people.run("rita", f"request widget@1.1 {ARTIFACT} --lift --yes")
     answer = people.refused("alice", "approve widget@1.1 --yes")
@@ -152,7 +152,7 @@ def test_a_lift_names_the_revocation_and_each_approver_is_told_what_it_frees(peo
 def test_an_extension_counts_from_the_deadline_and_a_reminder_is_not_recommended_twice(
     people: CliOrg,
 ) -> None:
-    people.office.ask()
+    people.org.ask()
     deadline = people.cases()[0].deadline
     answer = people.paste("rita", people.run("rita", "show widget@1.0"))
     assert len(people.cases()[0].declarations(Reminder)) == 1
@@ -163,8 +163,8 @@ def test_an_extension_counts_from_the_deadline_and_a_reminder_is_not_recommended
 
 
 def test_a_report_is_about_the_break_glass_even_while_its_ratification_is_open(people: CliOrg) -> None:
-    people.office.release(action="break-glass")
-    people.office.ask()
+    people.org.release(action="break-glass")
+    people.org.ask()
     for _ in range(2):
         people.run("bob", "report widget@1.0 --reason 'A certificate had expired.' --yes")
     assert [len(each.declarations(Report)) for each in people.cases()] == [1, 0]
@@ -186,8 +186,8 @@ FRIDAY = datetime(2027, 1, 8, 12, tzinfo=UTC)
 def test_the_expiry_leaves_room_for_extensions_and_a_witness(
     span: str | None, action: str, deadline: timedelta, expires: timedelta
 ) -> None:
-    terms = PolicySettings(calendar=BusinessCalendar(zone="Europe/Berlin", ends="19:00"))
-    planned = plan_times(read_span(span) if span else None, rule(action, QUORUM, ASKERS), terms, at=FRIDAY)
+    settings = PolicySettings(calendar=BusinessCalendar(zone="Europe/Berlin", ends="19:00"))
+    planned = plan_times(read_span(span) if span else None, rule(action, QUORUM, ASKERS), settings, at=FRIDAY)
     assert planned == (FRIDAY + deadline, FRIDAY + expires)
 
 
@@ -203,7 +203,7 @@ def test_what_a_release_is_for_is_not_signed_as_the_excuse_for_an_alarm(
 
 @pytest.mark.policy(release_keys=(ReleaseKey(key=key("release"), products=names("widget")),))
 def test_who_completes_a_revocation_is_told_that_other_tools_do_not_hear_of_it(people: CliOrg) -> None:
-    people.office.release()
-    people.office.ask(action="revoke")
+    people.org.release()
+    people.org.ask(action="revoke")
     people.run("alice", "approve widget@1.0 --yes")
     assert "Take widget@1.0.signatures off" in people.run("carol", "approve widget@1.0 --yes").text

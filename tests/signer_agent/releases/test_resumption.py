@@ -10,14 +10,16 @@ from quorumseal.kernel.policy import RevokedKey
 from quorumseal.rules.notes import decision_notes, require_readable
 from tests.harness.cli_org import CliOrg
 from tests.harness.documents import ARTIFACT, GOOD, approval, need, rule, signer
-from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM, ROLES, TERMS
+from tests.harness.in_memory_org import ASKERS, POLICY, QUORUM, ROLES, SETTINGS
 from tests.harness.keys import key
 
 pytestmark = pytest.mark.slow
 
 WITHOUT_DAN: dict[str, Any] = {
     "signers": tuple(person for person in POLICY.signers if person.name != "dan"),
-    "notes": replace(TERMS, agents=tuple(agent for agent in TERMS.agents if agent.name != "dan")).to_json(),
+    "notes": replace(
+        SETTINGS, agents=tuple(agent for agent in SETTINGS.agents if agent.name != "dan")
+    ).to_json(),
 }
 
 
@@ -41,38 +43,38 @@ def drop_rejection(people: CliOrg, who: str) -> None:
 
 def end_request(people: CliOrg, ending: str) -> None:
     if ending == "policy change":
-        people.office.change()
+        people.org.change()
     else:
-        people.office.reject(people.cases()[-1].request, "rita")
+        people.org.reject(people.cases()[-1].request, "rita")
 
 
 def revoke_dans_key(people: CliOrg, good_until: str) -> None:
-    people.office.change(revoked_keys=(RevokedKey(id=key("dan").id, good_until=good_until),), **WITHOUT_DAN)
+    people.org.change(revoked_keys=(RevokedKey(id=key("dan").id, good_until=good_until),), **WITHOUT_DAN)
 
 
 def test_41_requests_continue_with_one_command_per_person_after_somebody_is_removed(people: CliOrg) -> None:
-    office, versions = people.office, [f"1.{number}" for number in range(1, 42)]
+    org, versions = people.org, [f"1.{number}" for number in range(1, 42)]
     for version in versions:
         people.build(version.encode())
         people.run("rita", f"request widget@{version} {ARTIFACT} --yes")
         people.run("alice", f"approve widget@{version} --yes")
-    (people.folder / ARTIFACT).unlink()
-    office.change(**WITHOUT_DAN)
+    (people.directory / ARTIFACT).unlink()
+    org.change(**WITHOUT_DAN)
 
     people.run("rita", "request --reapprove", "yes")
-    assert [case.request.version for case in office.state.open.values()] == versions
+    assert [case.request.version for case in org.state.open.values()] == versions
     listed = people.run("alice", "list")
     assert "you can renew 41 of your approvals" in listed.text
     assert listed.out.endswith("quorumseal approve --reapprove\n")
     people.run("alice", "approve --reapprove", "yes")
-    for case in [*office.state.open.values()]:
-        assert office.case(office.approve(case.request, "carol")).is_committed
+    for case in [*org.state.open.values()]:
+        assert org.case(org.approve(case.request, "carol")).is_committed
     people.refused("rita", "request --reapprove", ends=0)
     people.refused("alice", "approve --reapprove", ends=0)
 
 
 def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(approved: CliOrg) -> None:
-    approved.office.change()
+    approved.org.change()
     for command, exit_code in (("list", 0), ("wait widget@1.0", 3), ("show widget@1.0", 0)):
         answer = approved.run("rita", command, ends=exit_code)
         assert "was interrupted by a policy change" in answer.text
@@ -99,15 +101,15 @@ def test_list_wait_and_show_name_the_command_and_the_record_shows_the_renewal(ap
 def test_a_requester_who_counts_resumes_and_renews_a_revocation_with_one_yes(
     people: CliOrg, option: str, signers: list[str]
 ) -> None:
-    people.office.release()
+    people.org.release()
     people.run("bob", "revoke widget@1.0 --reason Broken. --yes")
-    people.office.change()
+    people.org.change()
     people.run("bob", f"request --reapprove {option}", "yes")
     assert (people.cases()[-1].ending, people.signers()) == (None, signers)
 
 
 def test_a_request_with_other_files_is_left_out_for_a_review(approved: CliOrg) -> None:
-    approved.office.change()
+    approved.org.change()
     approved.build(b"other")
     approved.run("rita", f"request widget@1.0 {ARTIFACT} --reason Faster. --yes")
     answer = approved.refused("alice", "approve --reapprove --yes")
@@ -120,7 +122,7 @@ def test_a_rejection_that_the_coordinator_dropped_is_not_undone(
     approved: CliOrg, who: str, command: str
 ) -> None:
     drop_rejection(approved, who)
-    approved.office.change()
+    approved.org.change()
     assert "reject it again" in approved.run(who, "list").text
     if who == "alice":
         approved.run("rita", "request --reapprove --yes")
@@ -136,15 +138,15 @@ def test_a_dropped_veto_raises_the_alarm_when_another_request_releases_the_files
     approved.run("carol", "list")
     approved.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     assert "Reject the open request too" in approved.run("carol", "list").text
-    approved.office.approve(approved.cases()[-1].request, "alice dan")
+    approved.org.approve(approved.cases()[-1].request, "alice dan")
     for _ in range(2):
         assert "never reached the log, and it was APPROVED" in approved.run("carol", "list").text
 
 
 @pytest.mark.parametrize("ending", ["policy change", "cancellation"])
 def test_a_void_release_that_the_signer_rejected_is_not_approved_again(people: CliOrg, ending: str) -> None:
-    good_until = people.office.state.ledger.head
-    people.office.release(by="bob dan")
+    good_until = people.org.state.ledger.head
+    people.org.release(by="bob dan")
     revoke_dans_key(people, good_until)
     people.run("rita", "request --reapprove --yes")
     people.run("alice", "approve --reapprove --yes")
@@ -152,7 +154,9 @@ def test_a_void_release_that_the_signer_rejected_is_not_approved_again(people: C
     end_request(people, ending)
     assert "APPROVED" not in people.run("alice", "list").text
     people.run("rita", "request --reapprove --yes")
-    assert left_out(people, "alice", "approve --accept-warnings rejected-by-you --reason Hurry.") == ["review.warnings"]
+    assert left_out(people, "alice", "approve --accept-warnings rejected-by-you --reason Hurry.") == [
+        "review.warnings"
+    ]
 
 
 @pytest.mark.parametrize("is_rebuilt", [False, True])
@@ -177,10 +181,10 @@ def test_a_full_review_can_approve_a_new_request_after_a_dropped_rejection(
 def test_canceling_a_request_in_the_objectors_name_does_not_erase_a_dropped_veto(approved: CliOrg) -> None:
     drop_rejection(approved, "carol")
     end_request(approved, "policy change")
-    approved.office.ask("ci", on_behalf_of="carol")
+    approved.org.ask("ci", on_behalf_of="carol")
     approved.run("carol", "reject widget@1.0 --reason Malware. --yes")
     approved.run("carol", "list")
-    approved.office.approve(approved.office.ask("rita"), "alice dan")
+    approved.org.approve(approved.org.ask("rita"), "alice dan")
     assert "never reached the log, and it was APPROVED" in approved.run("carol", "list").text
 
 
@@ -206,49 +210,49 @@ def test_a_logged_rejection_of_the_resumed_request_replaces_the_dropped_one(
     approved: CliOrg, who: str
 ) -> None:
     drop_rejection(approved, who)
-    approved.office.change()
-    approved.office.resume(approved.cases()[-1].request)
+    approved.org.change()
+    approved.org.resume(approved.cases()[-1].request)
     approved.run(who, "reject widget@1.0 --reason Broken. --yes")
     assert "rejection" not in approved.run(who, "list").text
 
 
 def test_a_dropped_cancellation_does_not_object_to_the_requesters_new_request(approved: CliOrg) -> None:
     drop_rejection(approved, "rita")
-    approved.office.change()
+    approved.org.change()
     approved.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
-    approved.office.approve(approved.cases()[-1].request)
+    approved.org.approve(approved.cases()[-1].request)
     assert "APPROVED" not in approved.run("rita", "list").text
 
 
 def test_a_review_against_a_release_that_became_void_is_not_renewed(people: CliOrg) -> None:
-    good_until = people.office.state.ledger.head
-    people.office.release("0.9", by="bob dan")
+    good_until = people.org.state.ledger.head
+    people.org.release("0.9", by="bob dan")
     people.run("rita", f"request widget@1.0 {ARTIFACT} --yes")
     people.run("alice", "approve widget@1.0 --yes")
     revoke_dans_key(people, good_until)
-    people.office.resume(people.cases()[-1].request)
+    people.org.resume(people.cases()[-1].request)
     assert "may have been compared with" in people.refused("alice", "approve --reapprove --yes").text
 
 
 def test_a_void_release_with_unreadable_notes_affects_only_its_own_row(people: CliOrg) -> None:
-    office, good_until = people.office, people.office.state.ledger.head
-    office.release(by="alice dan")
-    unreadable = office.force_request("bob", version="6.6", notes={"future_field": 1})
+    org, good_until = people.org, people.org.state.ledger.head
+    org.release(by="alice dan")
+    unreadable = org.force_request("bob", version="6.6", notes={"future_field": 1})
     for name in ("alice", "dan"):
-        office.force("statement", approval(name, unreadable, office.now, ROLES).to_json(), unreadable)
-    office.force("commit", None, unreadable)
-    office.look()
-    office.ask(version="2.0")
+        org.force("statement", approval(name, unreadable, org.now, ROLES).to_json(), unreadable)
+    org.force("commit", None, unreadable)
+    org.look()
+    org.ask(version="2.0")
     revoke_dans_key(people, good_until)
     answer = people.run("rita", "request --reapprove --yes --json", ends=3)
     assert answer.json["left_out"] == {"widget@6.6": "statement.unreadable"}
-    assert {case.request.version for case in office.state.open.values()} == {"1.0", "2.0"}
+    assert {case.request.version for case in org.state.open.values()} == {"1.0", "2.0"}
 
 
 def test_a_new_warning_in_the_log_needs_a_new_review(approved: CliOrg) -> None:
-    approved.office.change()
+    approved.org.change()
     approved.run("rita", "request --reapprove --yes")
-    approved.office.release("2.0")
+    approved.org.release("2.0")
     assert (
         "new warnings since your approval: lower-version"
         in approved.refused("alice", "approve --reapprove --yes").text
@@ -256,14 +260,14 @@ def test_a_new_warning_in_the_log_needs_a_new_review(approved: CliOrg) -> None:
 
 
 def test_a_colleagues_warning_needs_a_new_review_only_from_those_who_have_not_seen_it(people: CliOrg) -> None:
-    people.office.change(rules=(rule("release", (need("engineering", 2), need("security", 2)), ASKERS),))
-    people.office.ask()
+    people.org.change(rules=(rule("release", (need("engineering", 2), need("security", 2)), ASKERS),))
+    people.org.ask()
     people.run("alice", "approve widget@1.0 --yes")
-    (people.folder / ARTIFACT).unlink()
+    (people.directory / ARTIFACT).unlink()
     people.run("bob", "approve widget@1.0 --accept-warnings files-missing --reason Trusted. --yes")
     people.build(GOOD)
     people.run("carol", "approve widget@1.0 --accept-warnings colleague-warned --reason Seen. --yes")
-    people.office.change()
+    people.org.change()
     people.run("rita", "request --reapprove --yes")
     for name in ("bob", "carol"):
         people.run(name, "approve --reapprove --yes")
@@ -272,28 +276,28 @@ def test_a_colleagues_warning_needs_a_new_review_only_from_those_who_have_not_se
 
 def test_a_check_that_the_new_policy_adds_is_not_claimed(approved: CliOrg) -> None:
     quorum = (replace(need("engineering"), checks=frozenset({"scan"})), need("security"))
-    approved.office.change(rules=(rule("release", quorum, ASKERS),))
+    approved.org.change(rules=(rule("release", quorum, ASKERS),))
     approved.run("rita", "request --reapprove --yes")
     assert left_out(approved, "alice") == ["decision.checks"]
 
 
 def test_an_approval_is_not_renewed_in_a_role_that_the_signer_has_gained(approved: CliOrg) -> None:
-    approved.office.change(signers=(signer("alice", "security"), *POLICY.signers[1:]))
+    approved.org.change(signers=(signer("alice", "security"), *POLICY.signers[1:]))
     approved.run("rita", "request --reapprove --yes")
     assert left_out(approved, "alice") == ["decision.no_role"]
 
 
 def test_a_request_by_another_key_of_the_signer_or_a_break_glass_is_not_resumed(people: CliOrg) -> None:
-    people.office.ask("dan/spare")
-    people.office.ask("dan", "break-glass", "2.0")
-    people.office.change()
+    people.org.ask("dan/spare")
+    people.org.ask("dan", "break-glass", "2.0")
+    people.org.change()
     answer = people.refused("dan", "request --reapprove --yes")
     assert "Another key of yours signed the original request" in answer.text
     assert "widget 2.0 cannot be resumed" in answer.text
 
 
 def test_air_gapped_signers_resume_and_renew_once(approved: CliOrg) -> None:
-    approved.office.change()
+    approved.org.change()
     for who, command in (("rita", "request"), ("alice", "approve")):
         approved.run("bob", "fetch --log log.transfer")
         for _ in range(2):

@@ -7,9 +7,9 @@ import pytest
 
 from quorumseal.rules.attachments import Attachment
 from quorumseal.rules.notes import DecisionNotes
-from quorumseal.wire.transfer_files import SignedItem, SplitViewProof, read_parcel
+from quorumseal.wire.transfer_files import SignedItem, SplitViewProof, read_transfer_file
 from signer_agent.agent import Agent
-from signer_agent.offline_transfer import deliver_parcel, write_copy
+from signer_agent.offline_transfer import deliver_transfer, write_copy
 from signer_agent.offline_transport import OfflineTransport
 from tests.harness.agents import AgentFactory, branch_of, code_of
 from tests.harness.documents import approval, sign
@@ -20,7 +20,7 @@ NOTES = DecisionNotes(reason=REASON.digest).to_json()
 
 
 @pytest.fixture(autouse=True)
-def small_pages_in_a_folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def small_pages_in_a_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("quorumseal.wire.transport._FULL_PAGE_BYTES", 2000)
 
@@ -33,69 +33,69 @@ def carried(laptops: AgentFactory, out: str | None = "signed") -> Agent:
 
 
 def deliver(laptops: AgentFactory) -> list[tuple[str, str | None]]:
-    delivered = deliver_parcel(laptops.open("dan"), "signed")
-    return [(each.what, each.refusal.code if each.refusal else None) for each in delivered if each.statement]
+    delivered = deliver_transfer(laptops.open("dan"), "signed")
+    return [(each.what, each.error.code if each.error else None) for each in delivered if each.statement]
 
 
 def test_an_air_gapped_signer_reads_approves_and_witnesses(laptops: AgentFactory) -> None:
-    office = laptops.office
-    asked = office.approve(office.ask(), "alice", notes=NOTES)
-    laptops.link.attachments, laptops.link.proposals = {REASON.digest: REASON}, [office.propose("alice")]
+    org = laptops.org
+    asked = org.approve(org.ask(), "alice", notes=NOTES)
+    laptops.link.attachments, laptops.link.proposals = {REASON.digest: REASON}, [org.propose("alice")]
     carol = carried(laptops)
-    assert carol.state == office.state
+    assert carol.state == org.state
     assert carol.attachments([REASON.digest]) == {REASON.digest: REASON}
     assert [*carol.link.get_pending().proposals] == laptops.link.proposals
 
-    carol.send(approval("carol", asked, office.now, ROLES), ())
+    carol.send(approval("carol", asked, org.now, ROLES), ())
     carol.sync()
     assert deliver(laptops) == deliver(laptops) == [("carol's approval of widget 1.0", None)]
-    assert not office.case(asked).is_witnessed
+    assert not org.case(asked).is_witnessed
     assert carried(laptops).journal.unarrived() == []
     deliver(laptops)
-    assert office.case(asked).is_witnessed
+    assert org.case(asked).is_witnessed
 
 
 def test_a_lost_file_is_written_again_even_for_a_request_and_its_approval(laptops: AgentFactory) -> None:
-    laptops.office.release()
-    office, carol = laptops.office, carried(laptops)
-    asked = office.draft("carol", "hold")
+    laptops.org.release()
+    org, carol = laptops.org, carried(laptops)
+    asked = org.draft("carol", "hold")
     carol.send(sign(asked, "carol"), ())
-    carol.send(approval("carol", asked, office.now, ROLES, notes=NOTES), [REASON])
+    carol.send(approval("carol", asked, org.now, ROLES, notes=NOTES), [REASON])
     Path("signed").unlink()
     carol.sync()
     assert [code for _, code in deliver(laptops)] == [None, None]
     assert laptops.link.attachments == {REASON.digest: REASON}
 
 
-def test_a_parcel_may_be_old_or_lead_into_a_new_log(laptops: AgentFactory) -> None:
+def test_a_transfer_may_be_old_or_lead_into_a_new_log(laptops: AgentFactory) -> None:
     write_copy(laptops.open("dan"), "old")
-    laptops.office.release()
+    laptops.org.release()
     carried(laptops, None)
-    laptops.office.release("2.0")
+    laptops.org.release("2.0")
     laptops.link.start_new_log()
-    assert carried(laptops, None).state == laptops.office.state
-    assert laptops.open("carol", OfflineTransport("old", None)).sync() == laptops.office.state
-    assert laptops.open("bob", OfflineTransport("log", None)).sync() == laptops.office.state
+    assert carried(laptops, None).state == laptops.org.state
+    assert laptops.open("carol", OfflineTransport("old", None)).sync() == laptops.org.state
+    assert laptops.open("bob", OfflineTransport("log", None)).sync() == laptops.org.state
 
 
 @pytest.mark.parametrize("requests", [1, 9])
-def test_a_parcel_of_another_history_proves_a_fork(laptops: AgentFactory, requests: int) -> None:
-    other = branch_of(laptops.office)
-    laptops.office.release()
+def test_a_transfer_of_another_history_proves_a_fork(laptops: AgentFactory, requests: int) -> None:
+    other = branch_of(laptops.org)
+    laptops.org.release()
     laptops.synced("rita")
     for number in range(requests):
         other.ask(version=f"2.{number}")
-    laptops.link.office = other
+    laptops.link.org = other
     write_copy(laptops.open("dan"), "log")
     assert code_of(laptops.open("rita", OfflineTransport("log", None)).sync) == "log.fork"
 
     laptops.link.is_down = True
     write_copy(laptops.open("rita"), "proof")
-    assert any(isinstance(each, SplitViewProof) for each in read_parcel("proof"))
+    assert any(isinstance(each, SplitViewProof) for each in read_transfer_file("proof"))
 
 
 @pytest.mark.parametrize(
-    ("out", "code"), [(None, "usage.arguments"), ("log", "usage.arguments"), ("notes", "parcel.unknown")]
+    ("out", "code"), [(None, "usage.arguments"), ("log", "usage.arguments"), ("notes", "transfer.unknown")]
 )
 def test_no_key_is_opened_while_there_is_no_place_for_its_signature(
     laptops: AgentFactory, out: str | None, code: str
@@ -108,13 +108,13 @@ def test_no_key_is_opened_while_there_is_no_place_for_its_signature(
 def test_a_delivery_that_the_log_lacks_is_no_delivery_and_half_a_file_is_not_sent(
     laptops: AgentFactory,
 ) -> None:
-    office = laptops.office
-    asked = office.ask()
-    carried(laptops).send(approval("carol", asked, office.now, ROLES), ())
+    org = laptops.org
+    asked = org.ask()
+    carried(laptops).send(approval("carol", asked, org.now, ROLES), ())
     laptops.link.take = lambda _: None
     assert deliver(laptops) == [("carol's approval of widget 1.0", "log.withheld")]
 
-    assert isinstance([*read_parcel("signed")][-1], SignedItem)
+    assert isinstance([*read_transfer_file("signed")][-1], SignedItem)
     Path("signed").write_bytes(Path("signed").read_bytes()[:-3])
-    assert code_of(lambda: deliver(laptops)) == "parcel.damaged"
+    assert code_of(lambda: deliver(laptops)) == "transfer.damaged"
     assert laptops.link.calls.count("submit") == 1

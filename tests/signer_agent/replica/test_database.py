@@ -44,29 +44,29 @@ def test_a_replica_that_cannot_be_used_is_refused_and_may_be_moved_away(
     spoil(file)
     assert code_of(lambda: laptops.synced("dan")) == code
     file.rename(file.with_suffix(".old"))
-    assert laptops.synced("dan").state == laptops.office.state
+    assert laptops.synced("dan").state == laptops.org.state
 
 
 def test_a_replica_of_another_root_is_never_shown(laptops: AgentFactory) -> None:
-    laptops.synced("dan").home.write_trust(replace(laptops.office.trust, root=FIRST_HEAD))
+    laptops.synced("dan").home.write_trust(replace(laptops.org.trust, root=FIRST_HEAD))
     dan = laptops.open("dan")
     assert [code_of(each) for each in (dan.sync_if_possible, lambda: dan.state)] == ["home.foreign"] * 2
 
 
 def test_all_files_are_their_owners_alone(laptops: AgentFactory) -> None:
     home = laptops.synced("alice").home
-    assert [each for each in home.folder.iterdir() if each.stat().st_mode & 0o077] == [home.trust_file]
+    assert [each for each in home.directory.iterdir() if each.stat().st_mode & 0o077] == [home.trust_file]
 
 
 def test_a_full_disk_loses_nothing_and_nothing_is_sent_that_was_not_kept(laptops: AgentFactory) -> None:
-    office, asked = laptops.office, laptops.office.ask()
+    org, asked = laptops.org, laptops.org.ask()
     dan, laptops.link.is_down = laptops.synced("dan"), True
-    assert code_of(lambda: dan.send(rejection("dan", asked, office.now, ROLES), ()))
+    assert code_of(lambda: dan.send(rejection("dan", asked, org.now, ROLES), ()))
     laptops.link.is_down = False
     dan.replica.file.run("PRAGMA max_page_count = 1")
-    office.force("note", {"text": "x" * 100_000})
+    org.force("note", {"text": "x" * 100_000})
     large = Attachment(data=bytes(100_000))
-    assert code_of(lambda: dan.send(sign(office.draft("dan"), "dan"), [large])) == "home.cannot_write"
+    assert code_of(lambda: dan.send(sign(org.draft("dan"), "dan"), [large])) == "home.cannot_write"
     assert code_of(dan.sync) == "home.cannot_write"
     assert laptops.link.calls.count("submit") == 1
     assert not laptops.synced("dan").state.open
@@ -84,9 +84,9 @@ def test_a_migration_follows_a_backup_is_whole_or_nothing_and_shuts_out_the_olde
     laptops: AgentFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The next version of the replica's tables is made up."""
-    office, asked, released = laptops.office, laptops.office.ask(), database._MIGRATIONS
+    org, asked, released = laptops.org, laptops.org.ask(), database._MIGRATIONS
     service, laptops.link.is_down = laptops.synced("dan"), True
-    assert code_of(lambda: service.send(rejection("dan", asked, office.now, ROLES), ()))
+    assert code_of(lambda: service.send(rejection("dan", asked, org.now, ROLES), ()))
     unsent = service.replica.file.run("SELECT * FROM journal")
     with monkeypatch.context() as newer:
         newer.setattr(database, "_MIGRATIONS", (*released, ["DROP TABLE journal", "broken off"]))
@@ -94,7 +94,7 @@ def test_a_migration_follows_a_backup_is_whole_or_nothing_and_shuts_out_the_olde
         newer.setattr(database, "_MIGRATIONS", (*released, ["ALTER TABLE journal RENAME TO unsent"]))
         assert laptops.open("dan").replica.file.run("SELECT * FROM unsent") == unsent != []
     assert code_of(service.replica.file.writing().__enter__) == "home.format"
-    backup = service.home.folder / f"replica-version-{len(released)}.backup"
+    backup = service.home.directory / f"replica-version-{len(released)}.backup"
     assert backup.stat().st_mode & 0o077 == 0
     with closing(sqlite3.connect(backup)) as copy:
         assert copy.execute("SELECT * FROM journal").fetchall() == unsent

@@ -6,15 +6,15 @@ from tests.harness.keys import key, secret
 
 
 def test_the_next_key_takes_over_once_the_policy_lists_it(laptops: AgentFactory) -> None:
-    home, office = laptops.home("rita"), laptops.office
-    settings = replace(home.read_settings(), next_key=str(home.folder / "next.key"))
+    home, org = laptops.home("rita"), laptops.org
+    settings = replace(home.read_settings(), next_key=str(home.directory / "next.key"))
     home.write_settings(settings)
     assert laptops.synced("rita").listed_key() == key("rita")  # the next one is not even there
 
-    others = [each for each in office.state.policy.signers if each.name != "rita"]
-    office.change(signers=(*others, signer("rita/next", "managers")))
+    others = [each for each in org.state.policy.signers if each.name != "rita"]
+    org.change(signers=(*others, signer("rita/next", "managers")))
     assert code_of(laptops.synced("rita").listed_key) == "usage.file"
-    write_key(home.folder / "next.key", "rita/next")
+    write_key(home.directory / "next.key", "rita/next")
     assert laptops.synced("rita").open_signing_key().public == secret("rita/next").public
 
     home.write_settings(replace(settings, next_key=None))

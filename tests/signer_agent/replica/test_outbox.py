@@ -27,13 +27,13 @@ def refusing(code: str) -> Callable[[Envelope], None]:
 
 
 def test_what_did_not_arrive_is_sent_by_the_next_command_with_its_attachments(laptops: AgentFactory) -> None:
-    office, link = laptops.office, laptops.link
-    asked, notes = office.ask(), DecisionNotes(reason=REASON.digest).to_json()
+    org, link = laptops.org, laptops.link
+    asked, notes = org.ask(), DecisionNotes(reason=REASON.digest).to_json()
     dan, link.is_down = laptops.synced("dan"), True
     with pytest.raises(
         UserFacingError, match=r"Your approval of widget 1\.0 may not have arrived"
     ) as refused:
-        dan.send(approval("dan", asked, office.now, ROLES, notes=notes), [REASON])
+        dan.send(approval("dan", asked, org.now, ROLES, notes=notes), [REASON])
     assert refused.value.code == "coordinator.unreachable"
     link.is_down = False
     assert len(laptops.open("dan").sync().open[asked.digest].ceremony.decisions) == 1
@@ -50,45 +50,45 @@ def test_what_did_not_arrive_is_sent_by_the_next_command_with_its_attachments(la
         (rejection, "ceremony.full", True),
     ],
 )
-def test_a_refusal_ends_all_but_a_rejection(
+def test_a_error_ends_all_but_a_rejection(
     laptops: AgentFactory, kind: Callable[..., Envelope], code: str, is_sent_again: bool
 ) -> None:
-    office, asked = laptops.office, laptops.office.ask()
+    org, asked = laptops.org, laptops.org.ask()
     dan, laptops.link.take = laptops.synced("dan"), refusing(code)
-    assert code_of(lambda: dan.send(kind("dan", asked, office.now, ROLES), ())) == code
-    laptops.link.take = office.submit
+    assert code_of(lambda: dan.send(kind("dan", asked, org.now, ROLES), ())) == code
+    laptops.link.take = org.submit
     dan.sync()
-    assert bool(office.case(asked).ceremony.decisions) == is_sent_again
+    assert bool(org.case(asked).ceremony.decisions) == is_sent_again
 
 
 def test_a_rejection_waits_behind_nothing_that_the_coordinator_cannot_take(laptops: AgentFactory) -> None:
-    office, link = laptops.office, laptops.link
-    asked, vetoed = office.ask(), office.ask(version="2.0")
+    org, link = laptops.org, laptops.link
+    asked, vetoed = org.ask(), org.ask(version="2.0")
     dan, link.is_down = laptops.synced("dan"), True
-    stuck = approval("dan", asked, office.now, ROLES)
+    stuck = approval("dan", asked, org.now, ROLES)
     code_of(lambda: dan.send(stuck, ()))
-    code_of(lambda: dan.send(rejection("dan", vetoed, office.now, ROLES), ()))
+    code_of(lambda: dan.send(rejection("dan", vetoed, org.now, ROLES), ()))
     link.is_down = False
-    link.take = lambda sent: (refusing("coordinator.defect") if sent == stuck else office.submit)(sent)
+    link.take = lambda sent: (refusing("coordinator.defect") if sent == stuck else org.submit)(sent)
     dan.sync()
-    assert len(office.case(vetoed).ceremony.decisions) == 1
+    assert len(org.case(vetoed).ceremony.decisions) == 1
 
 
 @pytest.mark.parametrize("is_parked_in_a_note", [False, True])
 def test_a_swallowed_veto_is_said_loudly_before_and_after_the_release(
     laptops: AgentFactory, said: Callable[[], str], is_parked_in_a_note: bool
 ) -> None:
-    office, asked = laptops.office, laptops.office.ask()
+    org, asked = laptops.org, laptops.org.ask()
     dan = laptops.synced("dan")
-    laptops.link.take = lambda sent: is_parked_in_a_note and office.force("note", sent.to_json(), asked)
+    laptops.link.take = lambda sent: is_parked_in_a_note and org.force("note", sent.to_json(), asked)
     with pytest.raises(UserFacingError) as refused:
-        dan.send(rejection("dan", asked, office.now, ROLES), ())
+        dan.send(rejection("dan", asked, org.now, ROLES), ())
     assert refused.value.code == "log.withheld"
     assert "Do NOT rely" in refused.value.warnings[0]
     laptops.synced("dan")
     assert "rejection of widget 1.0 is NOT in the log" in said()
 
-    office.approve(asked)
+    org.approve(asked)
     laptops.link.calls.clear()
     for _ in range(2):
         laptops.synced("dan")
@@ -100,10 +100,10 @@ def test_a_swallowed_veto_is_said_loudly_before_and_after_the_release(
 def test_what_can_no_longer_count_is_dropped_and_said_once(
     laptops: AgentFactory, said: Callable[[], str], kind: Callable[..., Envelope]
 ) -> None:
-    office, asked = laptops.office, laptops.office.ask()
+    org, asked = laptops.org, laptops.org.ask()
     dan, laptops.link.take = laptops.synced("dan"), lambda _: None
-    assert code_of(lambda: dan.send(kind("dan", asked, office.now, ROLES), ())) == "log.withheld"
-    office.reject(asked, "rita")
+    assert code_of(lambda: dan.send(kind("dan", asked, org.now, ROLES), ())) == "log.withheld"
+    org.reject(asked, "rita")
     laptops.synced("dan")
     assert "can no longer count" in said()
     assert laptops.synced("dan").journal.unarrived() == []
@@ -112,13 +112,11 @@ def test_what_can_no_longer_count_is_dropped_and_said_once(
 
 def test_a_statement_whose_acknowledgement_was_lost_is_not_sent_again(laptops: AgentFactory) -> None:
     def take_and_fail(envelope: Envelope) -> None:
-        laptops.office.submit(envelope)
+        laptops.org.submit(envelope)
         raise QuorumsealError("coordinator.unreachable")
 
     dan, laptops.link.take = laptops.synced("dan"), take_and_fail
-    assert (
-        code_of(lambda: dan.send(sign(laptops.office.draft("dan"), "dan"), ())) == "coordinator.unreachable"
-    )
+    assert code_of(lambda: dan.send(sign(laptops.org.draft("dan"), "dan"), ())) == "coordinator.unreachable"
     assert dan.sync().open
     assert laptops.link.calls.count("submit") == 1
 
@@ -133,11 +131,11 @@ def test_an_attachment_counts_only_under_its_own_digest_and_is_fetched_once(lapt
     assert laptops.open("dan").attachments([REASON.digest, "sha256:other"]) == {REASON.digest: REASON}
 
 
-def test_a_refusal_of_what_is_sent_again_is_said_and_ends_it(
+def test_a_error_of_what_is_sent_again_is_said_and_ends_it(
     laptops: AgentFactory, said: Callable[[], str]
 ) -> None:
     dan, laptops.link.take = laptops.synced("dan"), refusing("coordinator.busy")
-    assert code_of(lambda: dan.send(sign(laptops.office.draft("dan"), "dan"), ())) == "coordinator.busy"
+    assert code_of(lambda: dan.send(sign(laptops.org.draft("dan"), "dan"), ())) == "coordinator.busy"
     dan.sync()
     assert "request for widget 1.0 is not in the log yet" in said()
     laptops.link.take = refusing("request.too_many")

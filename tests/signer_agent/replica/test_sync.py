@@ -13,7 +13,7 @@ from quorumseal.wire.transfer_files import check_fork_proof
 from quorumseal.wire.transport import LogPage
 from signer_agent.agent import Agent
 from signer_agent.replica import download_buffer
-from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, recent_office
+from tests.harness.agents import AgentFactory, FakeTransport, branch_of, code_of, recent_org
 from tests.harness.documents import DAY, need, sign
 from tests.harness.in_memory_org import ROOT, witnessed_log
 from tests.harness.keys import secret
@@ -22,9 +22,9 @@ ORIGIN = "log.acme.example/1"
 
 
 def test_an_agent_has_the_coordinators_state_and_keeps_it(laptops: AgentFactory) -> None:
-    laptops.office.release()
-    laptops.office.ask(version="2.0")
-    assert laptops.open("dan").sync() == laptops.office.state == laptops.open("dan").state
+    laptops.org.release()
+    laptops.org.ask(version="2.0")
+    assert laptops.open("dan").sync() == laptops.org.state == laptops.open("dan").state
 
 
 def test_a_sync_without_news_is_one_call_and_needs_no_lock(laptops: AgentFactory) -> None:
@@ -66,12 +66,12 @@ LIES: dict[str, tuple[Callable[[LogPage], LogPage], str]] = {
 def test_nothing_is_kept_of_pages_that_do_not_hold(laptops: AgentFactory, lie: str) -> None:
     dan = laptops.synced("dan")
     before = dan.state
-    laptops.office.release()
+    laptops.org.release()
     laptops.link.change_page, code = LIES[lie]
     assert code_of(dan.sync) == code
     assert dan.state == before == laptops.open("dan").state
     laptops.link.change_page = lambda page: page
-    assert dan.sync() == laptops.office.state
+    assert dan.sync() == laptops.org.state
 
 
 @pytest.mark.parametrize(
@@ -105,28 +105,28 @@ def test_a_command_reads_only_for_its_allowance_and_names_who_reads_on(
     laptops: AgentFactory, page_entries: int
 ) -> None:
     before = laptops.synced("dan").state
-    laptops.office.release()
+    laptops.org.release()
     laptops.link.page_entries, laptops.link.calls = page_entries, []
     with Agent(laptops.home("dan"), laptops.link, seconds=0) as dan:
         assert dan.sync_if_possible() == before
         assert dan.stale is not None
         assert "agent run --once" in dan.stale.command
     assert laptops.link.calls == ["read"]
-    assert laptops.open("dan").sync() == laptops.office.state
+    assert laptops.open("dan").sync() == laptops.org.state
 
 
 def test_an_entry_of_the_future_is_not_kept(laptops: AgentFactory) -> None:
-    laptops.office.wait(2 * DAY)
+    laptops.org.wait(2 * DAY)
     assert code_of(laptops.open("alice").sync) == "clock.behind"
     assert laptops.link.cosigned == []
 
 
 def test_a_commit_without_its_quorum_is_not_kept(laptops: AgentFactory) -> None:
-    dan, asked = laptops.synced("dan"), laptops.office.ask()
-    last = laptops.office.state.open[asked.digest].ceremony.last_entry
+    dan, asked = laptops.synced("dan"), laptops.org.ask()
+    last = laptops.org.state.open[asked.digest].ceremony.last_entry
     commit = Entry(
         type=EntryType.COMMIT,
-        at=laptops.office.now,
+        at=laptops.org.now,
         policy=asked.policy,
         ceremony=asked.digest,
         previous=last,
@@ -138,39 +138,39 @@ def test_a_commit_without_its_quorum_is_not_kept(laptops: AgentFactory) -> None:
 def test_only_the_logs_line_of_a_checkpoint_is_kept(laptops: AgentFactory) -> None:
     more = signature_line("stranger", bytes(1000)).encode()
     laptops.link.change_page = lambda page: replace(page, checkpoint=page.checkpoint + more)
-    assert laptops.synced("dan").replica.logs()[-1].checkpoint == laptops.office.checkpoint()
+    assert laptops.synced("dan").replica.logs()[-1].checkpoint == laptops.org.checkpoint()
 
 
 def test_the_log_of_another_root_is_not_kept(laptops: AgentFactory) -> None:
-    dan = laptops.open("dan", FakeTransport(recent_office(root=replace(ROOT, quorum=(need("root", 3),)))))
+    dan = laptops.open("dan", FakeTransport(recent_org(root=replace(ROOT, quorum=(need("root", 3),)))))
     assert code_of(dan.sync) == "root.not_pinned"
-    assert laptops.open("dan").sync() == laptops.office.state
+    assert laptops.open("dan").sync() == laptops.org.state
 
 
 def test_who_has_pinned_a_later_root_reads_all_logs_from_the_first(laptops: AgentFactory) -> None:
-    laptops.office.release()
+    laptops.org.release()
     laptops.link.start_new_log()
-    laptops.office.change(root=replace(ROOT, quorum=(need("root", 3),)), by="alice bob carol")
-    laptops.office.trust = replace(laptops.office.trust, root=laptops.office.state.root.digest)
-    assert laptops.open("dan").sync() == laptops.office.state
+    laptops.org.change(root=replace(ROOT, quorum=(need("root", 3),)), by="alice bob carol")
+    laptops.org.trust = replace(laptops.org.trust, root=laptops.org.state.root.digest)
+    assert laptops.open("dan").sync() == laptops.org.state
 
 
 def test_an_agent_without_a_confirmed_root_only_reads(laptops: AgentFactory) -> None:
     laptops.home("alice").trust_file.unlink()
     alice = laptops.open("alice")
-    assert alice.read_unconfirmed() == laptops.office.state
+    assert alice.read_unconfirmed() == laptops.org.state
     assert code_of(alice.sync) == code_of(alice.sync_if_possible) == "home.unconfirmed"
     assert laptops.link.cosigned == []
 
 
 def test_a_coordinator_that_lost_its_tail_is_told_so_and_may_get_it_back(laptops: AgentFactory) -> None:
-    backup, whole = branch_of(laptops.office), laptops.office
+    backup, whole = branch_of(laptops.org), laptops.org
     whole.release()
-    dan, laptops.link.office = laptops.synced("dan"), backup
+    dan, laptops.link.org = laptops.synced("dan"), backup
     assert code_of(dan.sync) == "log.behind"
     assert laptops.link.calls[-1] == "cosign"
     assert dan.sync_if_possible() == whole.state
-    laptops.link.office = whole
+    laptops.link.org = whole
     assert dan.sync() == whole.state
     assert dan.stale is None
 
@@ -179,29 +179,29 @@ def test_a_coordinator_that_lost_its_tail_is_told_so_and_may_get_it_back(laptops
 def test_a_second_history_is_proved_and_ends_all_signing(
     laptops: AgentFactory, requests_on_the_other_branch: int
 ) -> None:
-    one, other = laptops.office, branch_of(laptops.office)
+    one, other = laptops.org, branch_of(laptops.org)
     one.approve(one.ask(), "bob")
     for number in range(requests_on_the_other_branch):
         other.ask(version=f"2.{number}")
-    dan, laptops.link.office = laptops.synced("dan"), other
+    dan, laptops.link.org = laptops.synced("dan"), other
     assert code_of(dan.sync) == "log.fork"
 
     (proof,) = dan.replica.forks()
     proved = check_fork_proof(proof, ORIGIN, [secret("log").public])
     assert set(proved) == {one.state.checkpoint, other.state.checkpoint}
-    laptops.link.office, later = one, laptops.open("dan")
+    laptops.link.org, later = one, laptops.open("dan")
     assert code_of(later.sync) == code_of(lambda: later.send(sign(one.draft("dan"), "dan"), ())) == "log.fork"
     assert proof in later.copy()
 
 
 def test_a_retired_key_of_the_log_proves_no_fork(laptops: AgentFactory) -> None:
-    thief = branch_of(laptops.office)
-    laptops.office.change(log=witnessed_log(by="log/next"))
-    laptops.office.log_key, honest = "log/next", laptops.office
+    thief = branch_of(laptops.org)
+    laptops.org.change(log=witnessed_log(by="log/next"))
+    laptops.org.log_key, honest = "log/next", laptops.org
     thief.ask()
-    dan, laptops.link.office = laptops.synced("dan"), thief
+    dan, laptops.link.org = laptops.synced("dan"), thief
     assert code_of(dan.sync) == "log.proof"
-    laptops.link.office = honest
+    laptops.link.org = honest
     assert dan.sync() == honest.state
 
 
@@ -210,11 +210,11 @@ def test_a_retired_key_of_the_log_proves_no_fork(laptops: AgentFactory) -> None:
 def test_a_new_log_is_followed_from_a_longer_or_forked_replica(
     laptops: AgentFactory, requests_on_the_other_branch: int, has_noticed: bool
 ) -> None:
-    other = branch_of(laptops.office)
-    laptops.office.approve(laptops.office.ask(), "bob")
+    other = branch_of(laptops.org)
+    laptops.org.approve(laptops.org.ask(), "bob")
     for number in range(requests_on_the_other_branch):
         other.ask(version=f"2.{number}")
-    dan, laptops.link.office = laptops.synced("dan"), other
+    dan, laptops.link.org = laptops.synced("dan"), other
     assert not has_noticed or code_of(dan.sync) in ("log.behind", "log.fork")
     other.now = max(other.now, dan.state.ledger.at)
     laptops.link.start_new_log()
@@ -223,18 +223,18 @@ def test_a_new_log_is_followed_from_a_longer_or_forked_replica(
 
 
 def test_a_new_log_that_forgets_a_revocation_is_not_followed(laptops: AgentFactory) -> None:
-    laptops.office.release()
-    backup = branch_of(laptops.office)
-    laptops.office.release(action="revoke")
-    dan, laptops.link.office = laptops.synced("dan"), backup
+    laptops.org.release()
+    backup = branch_of(laptops.org)
+    laptops.org.release(action="revoke")
+    dan, laptops.link.org = laptops.synced("dan"), backup
     backup.now += DAY / 24
     laptops.link.start_new_log()
     assert code_of(dan.sync) == "log.broken"
 
 
 def test_a_return_to_a_finished_log_is_a_loss(laptops: AgentFactory) -> None:
-    old = FakeTransport(branch_of(laptops.office))
-    old.office.release()
+    old = FakeTransport(branch_of(laptops.org))
+    old.org.release()
     laptops.link.start_new_log()
     laptops.synced("dan")
     assert code_of(laptops.open("dan", old).sync) == "log.behind"
@@ -244,27 +244,27 @@ def test_a_return_to_a_finished_log_is_a_loss(laptops: AgentFactory) -> None:
 def test_two_processes_may_read_the_same_entries_at_once(
     laptops: AgentFactory, grows_meanwhile: bool
 ) -> None:
-    slow, quick = laptops.synced("dan"), laptops.open("dan", FakeTransport(laptops.office))
-    laptops.office.release()
+    slow, quick = laptops.synced("dan"), laptops.open("dan", FakeTransport(laptops.org))
+    laptops.org.release()
 
     def overtake(page: LogPage) -> LogPage:
         if page.is_last == grows_meanwhile:
             if page.is_last:
-                laptops.office.ask(version="2.0")
+                laptops.org.ask(version="2.0")
             quick.sync()
             if not page.is_last:
-                laptops.office.ask(version="2.0")
+                laptops.org.ask(version="2.0")
         return page
 
     laptops.link.change_page = overtake
-    assert slow.sync() == laptops.office.state
+    assert slow.sync() == laptops.org.state
 
 
 def test_a_command_sees_one_state_while_another_process_reads_on(laptops: AgentFactory) -> None:
     waiting = laptops.synced("dan")
-    laptops.office.ask()
+    laptops.org.ask()
     laptops.synced("dan")
     assert cases_of(waiting.history, "widget", "1.0") == []
     laptops.link.calls.clear()
-    assert waiting.sync(wait_seconds=9) == waiting.sync(wait_seconds=9) == laptops.office.state
+    assert waiting.sync(wait_seconds=9) == waiting.sync(wait_seconds=9) == laptops.org.state
     assert laptops.link.calls == ["read", "wait"]

@@ -9,21 +9,21 @@ from tests.harness.in_memory_org import ROLES
 
 
 def test_the_last_approver_ends_with_the_release_witnessed_in_four_calls(laptops: AgentFactory) -> None:
-    office = laptops.office
-    asked = office.approve(office.ask(), "alice")
+    org = laptops.org
+    asked = org.approve(org.ask(), "alice")
     carol = laptops.synced("carol")
     laptops.link.calls.clear()
-    state = carol.send(approval("carol", asked, office.now, ROLES), ())
+    state = carol.send(approval("carol", asked, org.now, ROLES), ())
     assert laptops.link.calls == ["submit", "read", "cosign", "read"]
-    assert state == office.state
-    assert office.case(asked).is_witnessed
+    assert state == org.state
+    assert org.case(asked).is_witnessed
 
 
 def test_nothing_is_cosigned_that_helps_nobody(laptops: AgentFactory) -> None:
     laptops.synced("dan")
     assert laptops.link.cosigned == []
     laptops.synced("alice")
-    laptops.office.ask()
+    laptops.org.ask()
     laptops.synced("alice")
     assert len(laptops.link.cosigned) == 1
 
@@ -35,7 +35,7 @@ def test_a_refused_cosignature_stops_no_command(
         raise QuorumsealError("coordinator.refused")
 
     laptops.link.cosign = refuse  # type: ignore[method-assign, assignment]
-    assert laptops.open("alice").sync() == laptops.office.state
+    assert laptops.open("alice").sync() == laptops.org.state
     assert "cosignature" in capsys.readouterr().err
 
 
@@ -49,17 +49,17 @@ def without_replica(laptops: AgentFactory, agent: Agent) -> Agent:
 def test_a_witness_that_lost_its_replica_cosigns_no_other_history(
     laptops: AgentFactory, more_entries: int, code: str
 ) -> None:
-    office = laptops.office
-    asked = office.ask()
-    without_veto = branch_of(office)
-    office.reject(asked, "dan")
-    office.release("2.0", witness="")
+    org = laptops.org
+    asked = org.ask()
+    without_veto = branch_of(org)
+    org.reject(asked, "dan")
+    org.release("2.0", witness="")
     alice = without_replica(laptops, laptops.synced("alice"))
 
     without_veto.approve(asked)
     for _ in range(more_entries):
         without_veto.force("note")
-    laptops.link.office = without_veto
+    laptops.link.org = without_veto
     assert code_of(alice.sync) == code
     assert len(laptops.link.cosigned) == 1
     assert bool(alice.replica.forks()) == (code == "log.fork")
@@ -67,7 +67,7 @@ def test_a_witness_that_lost_its_replica_cosigns_no_other_history(
 
 def test_it_goes_on_with_the_same_history_and_in_a_new_log(laptops: AgentFactory) -> None:
     alice = without_replica(laptops, laptops.synced("alice"))
-    laptops.office.release(witness="")
+    laptops.org.release(witness="")
     alice.sync()
     laptops.link.start_new_log()
     alice.sync()
@@ -81,11 +81,11 @@ def test_a_witness_that_cannot_read_what_it_cosigned_does_not_start_afresh(lapto
 
 
 def test_a_forked_agent_cosigns_neither_history(laptops: AgentFactory) -> None:
-    one, other = laptops.office, branch_of(laptops.office)
+    one, other = laptops.org, branch_of(laptops.org)
     one.release(witness="")
     other.release("2.0", witness="")
     alice = laptops.open("alice")
     alice.read_unconfirmed()
-    for laptops.link.office in other, one:
+    for laptops.link.org in other, one:
         assert code_of(alice.sync) == "log.fork"
     assert laptops.link.cosigned == []

@@ -24,14 +24,14 @@ def watching(agent: Agent) -> tuple[ActivityReporter, Callable[[], str]]:
 
 
 def test_it_says_once_what_waits_and_how_it_ends_and_keeps_the_texts(laptops: AgentFactory) -> None:
-    office, reason = laptops.office, Attachment.of(b"looks good", salt=bytes(16))
-    asked, (watch, look) = office.ask(), watching(laptops.open("dan"))
+    org, reason = laptops.org, Attachment.of(b"looks good", salt=bytes(16))
+    asked, (watch, look) = org.ask(), watching(laptops.open("dan"))
     assert "quorumseal approve widget@1.0 --home" in look()
     assert (look(), watch.waiting) == ("", ["widget@1.0"])
 
     laptops.link.attachments = {reason.digest: reason}
-    office.approve(asked, notes=DecisionNotes(reason=reason.digest).to_json())
-    office.look()
+    org.approve(asked, notes=DecisionNotes(reason=reason.digest).to_json())
+    org.look()
     assert ("widget 1.0 is published" in look(), watch.waiting) == (True, [])
     laptops.link.is_down = True
     assert laptops.open("dan").attachments([reason.digest])
@@ -40,21 +40,21 @@ def test_it_says_once_what_waits_and_how_it_ends_and_keeps_the_texts(laptops: Ag
 def test_everybody_hears_of_a_break_glass_and_of_a_new_policy(laptops: AgentFactory) -> None:
     _, look = watching(laptops.open("rita"))
     look()
-    asked = laptops.office.ask("alice", "break-glass")
+    asked = laptops.org.ask("alice", "break-glass")
     assert "The break-glass of widget 1.0" in look()
-    laptops.office.reject(asked, "carol")
-    laptops.office.force("note", None, laptops.office.draft(version="never-asked"))
-    laptops.office.change()
+    laptops.org.reject(asked, "carol")
+    laptops.org.force("note", None, laptops.org.draft(version="never-asked"))
+    laptops.org.change()
     assert "There is a new policy" in look()
 
 
 def test_a_proposal_is_named_to_those_whom_it_awaits(laptops: AgentFactory) -> None:
-    laptops.link.proposals = [laptops.office.propose("alice")]
+    laptops.link.proposals = [laptops.org.propose("alice")]
     told = [name for name in ("alice", "bob", "dan") if "policy sign" in watching(laptops.open(name))[1]()]
     assert told == ["bob"]
 
 
 def test_a_proposal_that_policy_sign_would_not_show_is_named_to_nobody(laptops: AgentFactory) -> None:
-    office = laptops.office
-    laptops.link.proposals = [office.propose("alice", history=()), office.propose("", office.state.root)]
+    org = laptops.org
+    laptops.link.proposals = [org.propose("alice", history=()), org.propose("", org.state.root)]
     assert "policy sign" not in watching(laptops.open("bob"))[1]()

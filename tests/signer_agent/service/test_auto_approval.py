@@ -19,7 +19,7 @@ BUILT = (need("engineering"), need("builders"))
 
 
 def approves(
-    folder: Path,
+    directory: Path,
     ask: Callable[[InMemoryOrg], Request],
     *,
     builds: tuple[bytes | None, ...] = (GOOD,),
@@ -39,42 +39,42 @@ def approves(
         rule("break-glass", QUORUM, ASKERS),
     )
     signers = (*POLICY.signers[:-1], signer("ci", "builders", machine=is_machine))
-    with open_laptops(folder, rules=rules, signers=signers) as laptops:
-        asked, home = ask(laptops.office), laptops.home("ci")
-        home.write_settings(replace(home.read_settings(), artifacts=home.folder, approve_matching=True))
-        laptops.office.now = datetime.now(UTC)
+    with open_laptops(directory, rules=rules, signers=signers) as laptops:
+        asked, home = ask(laptops.org), laptops.home("ci")
+        home.write_settings(replace(home.read_settings(), artifacts=home.directory, approve_matching=True))
+        laptops.org.now = datetime.now(UTC)
         approver = AutoApprover(Screen(StringIO()))
         for build in builds:
             if build is not None:
-                (home.folder / built_in).mkdir(exist_ok=True)
-                (home.folder / built_in / ARTIFACT).write_bytes(build)
+                (home.directory / built_in).mkdir(exist_ok=True)
+                (home.directory / built_in / ARTIFACT).write_bytes(build)
             approver.approve_matching(laptops.synced("ci"))
         return has_decided(laptops, asked)
 
 
 def has_decided(laptops: AgentFactory, asked: Request) -> bool:
-    return any(each.decision.signer == "ci" for each in laptops.office.case(asked).ceremony.decisions)
+    return any(each.decision.signer == "ci" for each in laptops.org.case(asked).ceremony.decisions)
 
 
-def release(office: InMemoryOrg) -> Request:
-    return office.ask("bob")
+def release(org: InMemoryOrg) -> Request:
+    return org.ask("bob")
 
 
-def revocation(office: InMemoryOrg) -> Request:
-    office.approve(office.approve(release(office), "alice"), "ci", "builders")
-    return office.ask("bob", "revoke")
+def revocation(org: InMemoryOrg) -> Request:
+    org.approve(org.approve(release(org), "alice"), "ci", "builders")
+    return org.ask("bob", "revoke")
 
 
-def ratification(office: InMemoryOrg) -> Request:
-    office.release(action="break-glass")
-    return release(office)
+def ratification(org: InMemoryOrg) -> Request:
+    org.release(action="break-glass")
+    return release(org)
 
 
 @pytest.mark.parametrize(
     ("builds", "is_approved"),
     [((GOOD,), True), ((b"evil",), False), ((None,), False), ((None, GOOD, GOOD), True)],
 )
-def test_a_machine_approves_only_the_bytes_in_its_own_folder(
+def test_a_machine_approves_only_the_bytes_in_its_own_directory(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, builds: tuple[bytes | None, ...], is_approved: bool
 ) -> None:
     monkeypatch.setattr(auto_approval, "MIN_PAUSE_SECONDS", 0)
@@ -87,12 +87,10 @@ def test_a_machine_approves_only_the_bytes_in_its_own_folder(
 def test_a_machine_takes_no_build_of_another_version_or_product(tmp_path: Path, built_in: str) -> None:
     """The requester chooses the names, and to a consumer ``gadget@1.0/NAME`` is called ``NAME``."""
     artifacts = (subject(str(Path(built_in, ARTIFACT)), GOOD),)
-    assert not approves(tmp_path, lambda office: office.ask("bob", artifacts=artifacts), built_in=built_in)
+    assert not approves(tmp_path, lambda org: org.ask("bob", artifacts=artifacts), built_in=built_in)
 
 
-@pytest.mark.parametrize(
-    "ask", [revocation, ratification, lambda office: office.ask("bob", waivers=names("scan"))]
-)
+@pytest.mark.parametrize("ask", [revocation, ratification, lambda org: org.ask("bob", waivers=names("scan"))])
 def test_it_leaves_all_that_is_not_plain_to_people(
     tmp_path: Path, ask: Callable[[InMemoryOrg], Request]
 ) -> None:

@@ -30,7 +30,7 @@ def test_each_home_gets_a_unit_of_its_own_that_is_enabled_and_started(tmp_path: 
     assert start_at_login(AgentHome(tmp_path / "other")) != unit
 
 
-def test_no_name_of_a_folder_adds_to_the_unit() -> None:
+def test_no_name_of_a_directory_adds_to_the_unit() -> None:
     unit = write_unit(['/a b/%h/$X"\nExecStop=\\'])
     assert rb'ExecStart="/a b/%%h/$$X\x22\x0aExecStop=\x5c"' in unit.splitlines()
 

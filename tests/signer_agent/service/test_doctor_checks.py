@@ -12,26 +12,26 @@ from tests.harness.in_memory_org import ROLES
 
 
 def swallow_a_veto(laptops: AgentFactory) -> None:
-    asked, laptops.link.take = laptops.office.ask(), lambda _: None
-    code_of(lambda: laptops.synced("dan").send(rejection("dan", asked, laptops.office.now, ROLES), ()))
+    asked, laptops.link.take = laptops.org.ask(), lambda _: None
+    code_of(lambda: laptops.synced("dan").send(rejection("dan", asked, laptops.org.now, ROLES), ()))
 
 
 def fork(laptops: AgentFactory) -> None:
-    other = branch_of(laptops.office)
-    laptops.office.ask()
+    other = branch_of(laptops.org)
+    laptops.org.ask()
     laptops.synced("dan")
     other.ask(version="2.0")
-    laptops.link.office = other
+    laptops.link.org = other
 
 
 FAULTS: dict[str, Callable[[AgentFactory], object]] = {
     "": lambda _: None,
-    "others on this machine can reach": lambda laptops: (laptops.home("dan").folder / "signing.key").chmod(
+    "others on this machine can reach": lambda laptops: (laptops.home("dan").directory / "signing.key").chmod(
         0o644
     ),
-    "Others can replace": lambda laptops: laptops.home("dan").folder.chmod(0o777),
-    "Your key is blocked": lambda laptops: laptops.office.block("dan", "alice bob"),
-    "The policy expires": lambda laptops: laptops.office.change(expires=laptops.office.now + DAY),
+    "Others can replace": lambda laptops: laptops.home("dan").directory.chmod(0o777),
+    "Your key is blocked": lambda laptops: laptops.org.block("dan", "alice bob"),
+    "The policy expires": lambda laptops: laptops.org.change(expires=laptops.org.now + DAY),
     "rejection of widget 1.0 is not in the log": swallow_a_veto,
     "two histories": fork,
 }
@@ -43,7 +43,7 @@ def test_each_fault_is_named_and_the_rest_is_examined(
 ) -> None:
     monkeypatch.setattr(grpc_client, "connect", lambda *_, **__: laptops.link)
     FAULTS[says](laptops)
-    found = list(examine(laptops.home("dan").folder))
+    found = list(examine(laptops.home("dan").directory))
     faults = {each.says for each in found if each.mark is not Severity.FACT}
     assert [says in each for each in faults] == [True] * bool(says)
     assert found[-1].says.startswith("The policy")

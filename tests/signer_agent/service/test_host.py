@@ -10,7 +10,7 @@ from tests.harness.documents import sign
 def test_what_one_thread_of_an_add_on_submits_does_not_change_what_another_is_reading(
     laptops: AgentFactory,
 ) -> None:
-    host, asked = AgentAddOnHost(lambda: laptops.open("dan")), laptops.office.draft("dan")
+    host, asked = AgentAddOnHost(lambda: laptops.open("dan")), laptops.org.draft("dan")
     with host.log() as (state, history), ThreadPoolExecutor(1) as other:
         other.submit(host.submit, sign(asked, "dan"), ()).result()
         assert (state.open, cases_of(history, "widget", "1.0")) == ({}, [])

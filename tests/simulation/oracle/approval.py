@@ -62,16 +62,18 @@ class ModelDecision:
     checks: frozenset[str]
 
 
-def is_approved(terms: ModelPolicy, asked: ModelRequest, decisions: Sequence[ModelDecision]) -> bool:
-    if not _may_ask(terms, asked) or any(ends_it(terms, asked, each) for each in decisions):
+def is_approved(settings: ModelPolicy, asked: ModelRequest, decisions: Sequence[ModelDecision]) -> bool:
+    if not _may_ask(settings, asked) or any(ends_it(settings, asked, each) for each in decisions):
         return False
     rejecters = {each.who for each in decisions if not each.approves}
-    approvals = [each for each in decisions if each.who not in rejecters and _may_sit(terms, asked, each.who)]
+    approvals = [
+        each for each in decisions if each.who not in rejecters and _may_sit(settings, asked, each.who)
+    ]
     offers = [
         (each, role)
         for each in approvals
-        for role in terms.quorum
-        if role.name in each.roles and role.name in terms.roles_of[each.who]
+        for role in settings.quorum
+        if role.name in each.roles and role.name in settings.roles_of[each.who]
     ]
     own = {
         (each.who, role.name)
@@ -79,39 +81,47 @@ def is_approved(terms: ModelPolicy, asked: ModelRequest, decisions: Sequence[Mod
         if not each.by_passkey and not role.checks - asked.waivers - each.checks
     }
     on_page = {
-        (each.who, role.name) for each, role in offers if each.by_passkey and page_may_fill(terms, role, own)
+        (each.who, role.name)
+        for each, role in offers
+        if each.by_passkey and page_may_fill(settings, role, own)
     }
-    return can_seat(terms, own | on_page)
+    return can_seat(settings, own | on_page)
 
 
-def ends_it(terms: ModelPolicy, asked: ModelRequest, said: ModelDecision) -> bool:
+def ends_it(settings: ModelPolicy, asked: ModelRequest, said: ModelDecision) -> bool:
     """A cancellation or a veto."""
     is_requester = said.who in (asked.who, asked.on_behalf_of)
-    return not said.approves and (is_requester or bool(said.roles & terms.roles_of[said.who] & terms.veto))
+    return not said.approves and (
+        is_requester or bool(said.roles & settings.roles_of[said.who] & settings.veto)
+    )
 
 
-def page_may_fill(terms: ModelPolicy, role: Role, own: Collection[tuple[str, str]]) -> bool:
+def page_may_fill(settings: ModelPolicy, role: Role, own: Collection[tuple[str, str]]) -> bool:
     """Whether passkeys count in a role, beside these signers and roles by their own keys."""
-    laptops = len({who for who, _ in own if who in terms.persons})
-    is_checked = not role.checks or any(name == role.name and who in terms.persons for who, name in own)
-    return terms.action != "break-glass" and is_checked and laptops >= (2 if len(terms.seats) > 2 else 1)
+    laptops = len({who for who, _ in own if who in settings.persons})
+    is_checked = not role.checks or any(name == role.name and who in settings.persons for who, name in own)
+    return (
+        settings.action != "break-glass" and is_checked and laptops >= (2 if len(settings.seats) > 2 else 1)
+    )
 
 
-def can_seat(terms: ModelPolicy, offers: Collection[tuple[str, str]]) -> bool:
-    seats = terms.seats
+def can_seat(settings: ModelPolicy, offers: Collection[tuple[str, str]]) -> bool:
+    seats = settings.seats
     orders = permutations({who for who, _ in offers}, len(seats))
     return any(all(pair in offers for pair in zip(order, seats, strict=True)) for order in orders)
 
 
-def _may_ask(terms: ModelPolicy, asked: ModelRequest) -> bool:
-    if asked.by_passkey or not terms.roles_of[asked.who] & terms.requesters:
+def _may_ask(settings: ModelPolicy, asked: ModelRequest) -> bool:
+    if asked.by_passkey or not settings.roles_of[asked.who] & settings.requesters:
         return False
-    if asked.who in terms.machines:
-        return asked.on_behalf_of in terms.persons and not asked.waivers and not asked.lifts
-    return asked.on_behalf_of is None and not asked.waivers - terms.waivable
+    if asked.who in settings.machines:
+        return asked.on_behalf_of in settings.persons and not asked.waivers and not asked.lifts
+    return asked.on_behalf_of is None and not asked.waivers - settings.waivable
 
 
-def _may_sit(terms: ModelPolicy, asked: ModelRequest, who: str) -> bool:
-    if who in terms.machines and (terms.lasts is not None or terms.roles_of[who] & terms.requesters):
+def _may_sit(settings: ModelPolicy, asked: ModelRequest, who: str) -> bool:
+    if who in settings.machines and (
+        settings.lasts is not None or settings.roles_of[who] & settings.requesters
+    ):
         return False
-    return terms.requester_counts or who not in (asked.who, asked.on_behalf_of)
+    return settings.requester_counts or who not in (asked.who, asked.on_behalf_of)

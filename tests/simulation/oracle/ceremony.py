@@ -45,7 +45,7 @@ class ModelCosignature:
 
 @dataclass(frozen=True)
 class GroundTruth:
-    terms: ModelPolicy
+    settings: ModelPolicy
     has_root_quorum: bool
     """Whether enough persons signed the policy with their own keys."""
     asked: ModelRequest
@@ -83,19 +83,21 @@ def judge_witnesses(truth: GroundTruth) -> Iterator[str]:
         is_in_time = truth.asked.dated - SKEW <= commit.dated < truth.asked.expires
         promise(is_in_time, f"{name} cosigns only a commit that is dated while its request is open")
         decisions = [each for each in before if isinstance(each, ModelDecision)]
-        promise(is_approved(truth.terms, truth.asked, decisions), f"{name} cosigns only what it saw approved")
-        yield f"witnessed {truth.terms.action}"
+        promise(
+            is_approved(truth.settings, truth.asked, decisions), f"{name} cosigns only what it saw approved"
+        )
+        yield f"witnessed {truth.settings.action}"
 
 
 def judge_verdict(truth: GroundTruth, wish: ModelQuery, *, is_accepted: bool) -> Iterator[str]:
-    terms, asked = truth.terms, truth.asked
+    settings, asked = truth.settings, truth.asked
     if not is_accepted:
         promise(not (_should_stand(truth) and _suits(truth, wish)), "an honest release is accepted")
         return
 
     # What rests on signatures alone.
     promise(truth.has_root_quorum, "the root's quorum signed the policy")
-    promise(is_approved(terms, asked, truth.bundled), "distinct signers fill the quorum")
+    promise(is_approved(settings, asked, truth.bundled), "distinct signers fill the quorum")
     promise(_suits(truth, wish), "it is a release that the consumer wants, and it has not ended")
     own_keys = {each.who for each in truth.bundled if each.approves and not each.by_passkey}
     if own_keys <= truth.stolen:
@@ -104,11 +106,11 @@ def judge_verdict(truth: GroundTruth, wish: ModelQuery, *, is_accepted: bool) ->
 
     # What rests on witnesses.  ``judge_witnesses`` says what an honest one has seen before a commit.
     commits = [_find_commit(each) for each in truth.sightings.values()]
-    honest = sum(each is not None and each.at < min(asked.expires, terms.expires) for each in commits)
-    stolen = len(truth.stolen.intersection(terms.witnesses))
-    promise(honest + stolen >= terms.threshold, "enough witnesses saw the commit in time, or are stolen")
+    honest = sum(each is not None and each.at < min(asked.expires, settings.expires) for each in commits)
+    stolen = len(truth.stolen.intersection(settings.witnesses))
+    promise(honest + stolen >= settings.threshold, "enough witnesses saw the commit in time, or are stolen")
     seen = (each.event for sightings in truth.sightings.values() for each in sightings)
-    if any(isinstance(each, ModelDecision) and ends_it(terms, asked, each) for each in seen):
+    if any(isinstance(each, ModelDecision) and ends_it(settings, asked, each) for each in seen):
         yield "granted: a fork hides a veto" if honest else "granted: stolen witnesses hide a veto"
     if not honest and wish.at >= asked.expires:
         yield "granted: stolen witnesses complete an expired request"
@@ -120,27 +122,27 @@ def _find_commit(sightings: Sequence[ModelCosignature]) -> ModelCosignature | No
 
 def _should_stand(truth: GroundTruth) -> bool:
     # An honest coordinator does not log these.
-    has_page_for_glass = truth.terms.action == "break-glass" and any(
+    has_page_for_glass = truth.settings.action == "break-glass" and any(
         each.approves and each.by_passkey for each in truth.bundled
     )
     is_honest = truth.is_fair and truth.has_root_quorum and not has_page_for_glass
-    return is_honest and is_approved(truth.terms, truth.asked, truth.bundled)
+    return is_honest and is_approved(truth.settings, truth.asked, truth.bundled)
 
 
 def _suits(truth: GroundTruth, wish: ModelQuery) -> bool:
-    terms, dated = truth.terms, truth.asked.dated
+    settings, dated = truth.settings, truth.asked.dated
     # A request may be dated a little after its commit, and that a little after the consumer's clock.
     if not wish.is_what_was_requested or wish.at < dated - 2 * SKEW:
         return False
-    if terms.action == "break-glass" and terms.lasts is not None:
-        return wish.allows_break_glass and wish.at < dated + terms.lasts
-    return terms.action == "release"
+    if settings.action == "break-glass" and settings.lasts is not None:
+        return wish.allows_break_glass and wish.at < dated + settings.lasts
+    return settings.action == "release"
 
 
 def _laptops_and_page_suffice(truth: GroundTruth) -> bool:
     """The row "one laptop and a changed approval page"."""
-    terms = truth.terms
-    laptops = {(who, role) for who in truth.stolen for role in terms.roles_of[who]}
-    roles = [role.name for role in terms.quorum if page_may_fill(terms, role, laptops)]
-    page = {(who, role) for who, held in terms.roles_of.items() for role in held.intersection(roles)}
-    return can_seat(terms, laptops | page)
+    settings = truth.settings
+    laptops = {(who, role) for who in truth.stolen for role in settings.roles_of[who]}
+    roles = [role.name for role in settings.quorum if page_may_fill(settings, role, laptops)]
+    page = {(who, role) for who, held in settings.roles_of.items() for role in held.intersection(roles)}
+    return can_seat(settings, laptops | page)

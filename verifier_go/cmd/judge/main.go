@@ -20,7 +20,7 @@ type question struct {
 	Statuses      [][]byte
 	Files         []struct {
 		Path, SHA256 string
-		InFolder     bool `json:"in_folder"`
+		InDirectory     bool `json:"in_directory"`
 	}
 	Product, Version string // empty if not named
 	Renamed          bool
@@ -69,7 +69,7 @@ func judge(q question) error {
 	}
 	var files []rules.File
 	for _, file := range q.Files {
-		files = append(files, rules.File{Path: file.Path, Hash: file.SHA256, InFolder: file.InFolder})
+		files = append(files, rules.File{Path: file.Path, Hash: file.SHA256, InDirectory: file.InDirectory})
 	}
 	_, err = rules.Verify(q.Bundle, rules.Question{
 		Trust: trust, Status: status, Files: files, Product: q.Product, Version: q.Version, At: q.At,

@@ -18,11 +18,11 @@ const (
 
 var given = []string{"--trust", "trust.json", "--bundle", "bundle.json", "--at", "2027-01-04T09:30:00Z"}
 
-// enter makes a copy of a conformance case the working folder.
+// enter makes a copy of a conformance case the working directory.
 func enter(t *testing.T, name string) {
-	folder := t.TempDir()
-	must(t, os.CopyFS(folder, os.DirFS(filepath.Join(cases, name))))
-	t.Chdir(folder)
+	directory := t.TempDir()
+	must(t, os.CopyFS(directory, os.DirFS(filepath.Join(cases, name))))
+	t.Chdir(directory)
 }
 
 // unwrapped checks that a screen fits a terminal, and joins its wrapped lines.

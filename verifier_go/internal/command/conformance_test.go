@@ -34,7 +34,7 @@ type conformanceCase struct {
 	Answer map[string]any
 }
 
-// readCase reads the case of the working folder, and adds its time to its words.
+// readCase reads the case of the working directory, and adds its time to its words.
 func readCase(t *testing.T) (c conformanceCase) {
 	data, err := os.ReadFile("case.json")
 	must(t, err)
@@ -44,13 +44,13 @@ func readCase(t *testing.T) (c conformanceCase) {
 }
 
 func TestEachConformanceCaseGetsItsAnswerAndEachRefusalASentence(t *testing.T) {
-	folders, err := os.ReadDir(cases)
-	if len(folders) == 0 {
+	directories, err := os.ReadDir(cases)
+	if len(directories) == 0 {
 		t.Fatal("there are no cases:", err)
 	}
-	for _, folder := range folders {
-		t.Run(folder.Name(), func(t *testing.T) {
-			t.Chdir(filepath.Join(cases, folder.Name()))
+	for _, directory := range directories {
+		t.Run(directory.Name(), func(t *testing.T) {
+			t.Chdir(filepath.Join(cases, directory.Name()))
 			wanted := readCase(t)
 
 			exit, printed := run(append(wanted.Words, "--json")...)

@@ -26,7 +26,7 @@ var (
 	errLink    = errors.New("it is a link")
 
 	// With such an end, the system would follow a link before it says what the path is.
-	folderEnd = regexp.MustCompile(`(/\.?)+$`)
+	directoryEnd = regexp.MustCompile(`(/\.?)+$`)
 )
 
 func unreadable(path string, err error) error {
@@ -89,11 +89,11 @@ func leadsToFile(path string) bool {
 }
 
 func isLink(path string) bool {
-	_, err := os.Readlink(folderEnd.ReplaceAllString(filepath.ToSlash(path), ""))
+	_, err := os.Readlink(directoryEnd.ReplaceAllString(filepath.ToSlash(path), ""))
 	return err == nil
 }
 
-// beside returns the folder that holds the first path.
+// beside returns the directory that holds the first path.
 func (o options) beside() string { return filepath.Join(o.paths[0], "..") }
 
 // files hashes all that the paths stand for.
@@ -119,10 +119,10 @@ func (o options) files() (files []rules.File, err error) {
 	return files, nil
 }
 
-func (o options) filesBelow(folder string) (files []rules.File, err error) {
-	top, err := filepath.EvalSymlinks(folder) // a folder above it may be a link
+func (o options) filesBelow(directory string) (files []rules.File, err error) {
+	top, err := filepath.EvalSymlinks(directory) // a directory above it may be a link
 	if err != nil {
-		return nil, unreadable(folder, err)
+		return nil, unreadable(directory, err)
 	}
 	named := []string{place(o.trust), place(o.bundle), place(o.status)}
 	err = filepath.WalkDir(top, func(path string, entry fs.DirEntry, err error) error {
@@ -135,22 +135,22 @@ func (o options) filesBelow(folder string) (files []rules.File, err error) {
 			return unreadable(path, errSpecial)
 		}
 		within, err := filepath.Rel(top, path)
-		if err != nil || slices.Contains(named, place(filepath.Join(folder, within))) {
+		if err != nil || slices.Contains(named, place(filepath.Join(directory, within))) {
 			return err
 		}
 		hash, err := hashFile(path)
-		files = append(files, rules.File{Path: filepath.ToSlash(within), Hash: hash, InFolder: true})
+		files = append(files, rules.File{Path: filepath.ToSlash(within), Hash: hash, InDirectory: true})
 		return err
 	})
 	if err == nil && len(files) == 0 {
-		err = unreadable(folder, errors.New("the folder has no files"))
+		err = unreadable(directory, errors.New("the directory has no files"))
 	}
 	slices.SortFunc(files, func(a, b rules.File) int { return strings.Compare(a.Path, b.Path) })
 	return files, err
 }
 
 // place returns the absolute path, with no link followed. Places are compared, and not the files behind them: a
-// link would otherwise bring a bundle, whose notes nobody signed, into a folder under any name.
+// link would otherwise bring a bundle, whose notes nobody signed, into a directory under any name.
 func place(path string) string {
 	if absolute, err := filepath.Abs(path); err == nil {
 		return absolute

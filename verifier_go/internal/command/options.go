@@ -22,7 +22,7 @@ Says whether a quorum approved exactly these files. Only exit code 0 means yes.
 
 quorumseal-verify PATH... --trust FILE [OPTION...]
 
-  PATH                 a file, or a folder that holds a whole release
+  PATH                 a file, or a directory that holds a whole release
   --trust FILE         the trust file of the organisation that should sign it
   --product NAME       the product that you expect; otherwise any will do
   --version VERSION    the version that you expect; otherwise any will do
@@ -94,7 +94,7 @@ func parse(words []string) (o options, err error) {
 		}
 	}
 	if err == nil && len(o.paths) == 0 {
-		err = misuse("it takes a file or folder, and --trust")
+		err = misuse("it takes a file or directory, and --trust")
 	}
 	if err == nil && o.trust == "" {
 		err = &rules.Refusal{Code: "usage.trust"}

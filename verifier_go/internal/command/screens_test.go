@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// screenOf runs the case of the working folder.
+// screenOf runs the case of the working directory.
 func screenOf(t *testing.T, more ...string) string {
 	_, screen := run(append(readCase(t).Words, more...)...)
 	return screen
@@ -17,7 +17,7 @@ func screenOf(t *testing.T, more ...string) string {
 func TestScreenSaysWhatIsWrongAndWhatToDo(t *testing.T) {
 	for name, wanted := range map[string]string{
 		"A-consumer-allows-another-name":              "! download was approved under the name widget.tar.gz",
-		"A-folder-has-file-too-many":                  "is not part of the release)\n  Leave it out",
+		"A-directory-has-file-too-many":                  "is not part of the release)\n  Leave it out",
 		"V6-bytes-were-revoked-under-another-version": ", which has the same bytes as this ",
 		"V6-bytes-are-held-under-another-version":     ", which has the same bytes as this ",
 		"S2-required-status-was-signed-too-long-ago":  "? Cannot tell now whether you may use widget.tar.gz",
@@ -84,11 +84,11 @@ func TestReadmeShowsTheExamplesRealScreen(t *testing.T) {
 	}
 }
 
-func TestAMissingBundleMayLieInsideTheFolder(t *testing.T) {
-	enter(t, "A-folder-is-whole-release")
+func TestAMissingBundleMayLieInsideTheDirectory(t *testing.T) {
+	enter(t, "A-directory-is-whole-release")
 	must(t, os.Rename("bundle.json", "release/widget"+bundleSuffix))
 	_, screen := run("release", "--trust", "trust.json")
-	if !strings.Contains(unwrapped(t, screen), "inside the folder that you verify, name it with --bundle") {
+	if !strings.Contains(unwrapped(t, screen), "inside the directory that you verify, name it with --bundle") {
 		t.Error(screen)
 	}
 }

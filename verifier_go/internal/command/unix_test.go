@@ -21,7 +21,7 @@ func TestPipesAndDevicesAreRefusedWithoutWaiting(t *testing.T) {
 	expect(t, 2, "not a plain file", ".")
 }
 
-func TestNoLinkHidesAFileInAFolder(t *testing.T) {
+func TestNoLinkHidesAFileInADirectory(t *testing.T) {
 	enter(t, good)
 	must(t, os.Mkdir("release", 0o700))
 	must(t, os.Rename("widget.tar.gz", "release/widget.tar.gz"))
@@ -64,7 +64,7 @@ func TestOnlyAFileOrALinkToOneIsABundleBeside(t *testing.T) {
 	must(t, os.Symlink("nowhere", "dangling"+bundleSuffix))
 	check(3, "[bundle.missing]")
 
-	must(t, os.Symlink(".", "folder"+bundleSuffix))
+	must(t, os.Symlink(".", "directory"+bundleSuffix))
 	must(t, syscall.Mkfifo("pipe"+bundleSuffix, 0o600))
 	must(t, os.WriteFile("damaged"+bundleSuffix, []byte("{"), 0o600))
 	check(3, "[format.malformed]") // the only one, so it need not claim the file

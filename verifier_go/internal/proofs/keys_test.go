@@ -31,7 +31,7 @@ func timesBase(s *edwards25519.Scalar) *edwards25519.Point {
 }
 
 // signAs signs by RFC 8032 with any secret, nonce and public key. It tries messages until Go's own check accepts
-// one, so a refusal can only come from the conditions that the format adds.
+// one, so an refusal can only come from the conditions that the format adds.
 func signAs(t *testing.T, public *edwards25519.Point, secret, nonce *edwards25519.Scalar) (message, signature []byte) {
 	t.Helper()
 	for i := range 256 {

@@ -12,9 +12,9 @@ import (
 
 // File is one of the consumer's files.
 type File struct {
-	Path     string // with `/` between its parts; within the folder, if it is in one that the consumer names
+	Path     string // with `/` between its parts; within the directory, if it is in one that the consumer names
 	Hash     string
-	InFolder bool
+	InDirectory bool
 }
 
 // Renaming is a file that was approved under another name.
@@ -50,7 +50,7 @@ func matchFiles(files []File, all []subject, renamed bool) (renamings []Renaming
 		}
 		found[artifact.name] = true
 	}
-	if slices.ContainsFunc(files, func(f File) bool { return f.InFolder }) {
+	if slices.ContainsFunc(files, func(f File) bool { return f.InDirectory }) {
 		for _, artifact := range artifacts {
 			if !found[artifact.name] {
 				return nil, refusef("artifact.missing", "%s is missing", shown.Foreign(artifact.name))
@@ -69,7 +69,7 @@ func (f File) artifact(artifacts []subject, renamed bool) (subject, error) {
 		return *called, nil
 	}
 	same := first(artifacts, func(a subject) bool { return a.hash == f.Hash })
-	if same == nil && f.InFolder {
+	if same == nil && f.InDirectory {
 		return subject{}, refuseFor("artifact.other", "extra", "%s is not part of the release", shown.Foreign(f.Path))
 	}
 	if same == nil {
@@ -82,7 +82,7 @@ func (f File) artifact(artifacts []subject, renamed bool) (subject, error) {
 }
 
 func (f File) calledLike(artifacts []subject) *subject {
-	if f.InFolder {
+	if f.InDirectory {
 		return first(artifacts, func(a subject) bool { return a.name == f.Path })
 	}
 	for _, path := range []string{f.Path, WithoutBrowserMarks(f.Path)} {

@@ -139,7 +139,7 @@ const REFUSALS = {
   'invitation.used': 'This link was used already. If not by you, tell the person who invited you at once.',
   'invitation.expired': `This link has expired. ${INVITE_AGAIN}`,
   'invitation.withdrawn': `This link was withdrawn or replaced. ${INVITE_AGAIN}`,
-  'enrolment.voucher': `This link is not known. ${INVITE_AGAIN}`,
+  'enrollment.voucher': `This link is not known. ${INVITE_AGAIN}`,
 }
 
 async function callCoordinator(path, body) {

@@ -1,4 +1,4 @@
-// ---- Joining: the key of the invitation and a new passkey sign an enrolment, which then waits for the root
+// ---- Joining: the key of the invitation and a new passkey sign an enrollment, which then waits for the root
 
 async function openInvitationKey(organisation, name, code) {
   const seed = await hash(join(utf8(`quorumseal-invitation/v1\n${organisation}\n${name}\n`), fromBase64(code)))
@@ -48,9 +48,9 @@ async function openInvitation(organisation, name, code) {
   let passkey
   offer('Make my passkey', async () => {
     passkey ??= await makePasskey(organisation, name, invitation.key)  // some browsers demand a tap for each question
-    const {key, credential} = passkey, payload = writePayload('enrolment', {organisation, name, key, voucher: invitation.key, is_spare: false})
+    const {key, credential} = passkey, payload = writePayload('enrollment', {organisation, name, key, voucher: invitation.key, is_spare: false})
     const signed = [[invitation.key, await invitation.sign(payload)], [key, await signWithPasskey(payload, credential)]]
-    await callCoordinator('enrolments', {envelope: await writeEnvelope(payload, ...signed), attachments: []})
+    await callCoordinator('enrollments', {envelope: await writeEnvelope(payload, ...signed), attachments: []})
     const fingerprint = await fingerprintOf(key)
     showFingerprint(fingerprint)
     made[id] = fingerprint

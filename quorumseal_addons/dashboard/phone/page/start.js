@@ -1,4 +1,4 @@
-// ---- The link: PAGE/#REQUEST/NAME, or PAGE/#join/ORGANISATION/NAME/CODE. It never says where the coordinator is.
+// ---- The link: PAGE/#REQUEST/NAME, or PAGE/#join/ORGANIZATION/NAME/CODE. It never says where the coordinator is.
 
 async function start() {
   if (window.top !== window) throw new Problem('Another page has put this one into a frame. Open the link of your message.')
